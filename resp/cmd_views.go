@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/loginuse"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
@@ -111,6 +112,12 @@ func (v serverView) SlotUse() slotuse.Report {
 		connected = append(connected, slotuse.Client{Session: c.Session, Tracks: flags != "", Redirects: target > 0})
 	}
 	return v.srv.router.SlotUse.Report(connected)
+}
+
+func (v serverView) PasswordUse(user string) loginuse.Report {
+	report := v.srv.users.PasswordUse(v.srv.sessions, user)
+	report.Node, _, _ = v.srv.roles.Leadership()
+	return report
 }
 
 func (v serverView) ResetStats() {

@@ -51,6 +51,7 @@ func (s *Server) admitTo(loop *eventLoop, nc net.Conn) {
 
 // removeConn closes the socket and frees the connection's slot. It must be called exactly once.
 func (s *Server) removeConn(c *conn) {
+	s.users.NoteEnd(&c.Session)
 	_ = c.sock.Conn.Close()
 	s.life.mu.Lock()
 	delete(s.life.conns, c.ID())

@@ -56,15 +56,16 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) error
 // IsAdministrator reports whether the user can log in and run ACL SETUSER.
 func (s *Server) IsAdministrator(u *acl.User) bool { return s.users.IsAdministrator(u) }
 
+func (s *Server) sessions(yield func(*session.Session) bool) {
+	more := true
+	s.forEachConn(func(c *conn) { more = more && yield(&c.Session) })
+}
+
 // enforceACL closes the connections that a change of the users leaves without permission. self is the calling
 // connection, or nil; it is closed after its reply.
 func (s *Server) enforceACL(self *conn) {
-	sessions := func(yield func(*session.Session) bool) {
-		more := true
-		s.forEachConn(func(c *conn) { more = more && yield(&c.Session) })
-	}
 	end := func(c output.Receiver) { c.(*conn).closeAfterReplyIf(self) }
-	s.users.Enforce(sessions, end, s.events.Hub, s.events.SentinelHub)
+	s.users.Enforce(s.sessions, end, s.events.Hub, s.events.SentinelHub)
 	s.forEachConn(func(c *conn) {
 		if c.Shared.Blocked.Load() {
 			c.wakeBlocked() // It checks its own command; see unblockReason.

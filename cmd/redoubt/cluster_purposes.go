@@ -33,7 +33,7 @@ var purposes = map[string]clusterclient.Purpose{
 	// These are of use without a leader too.
 	"top": forLook, "cluster shards": forLook, "cluster config get": forLook, "feed tail": forLook,
 	"archive status": forLook, "archive search": forLook, "archive history": forLook, "archive serve": forLook,
-	"archive verify": forLook,
+	"archive verify": forLook, "cluster acl passwords": forLook,
 
 	"backup": forRead, "export": forRead, "usage": forRead, "archive drill": forRead,
 	"cluster check": {OneCluster: true},

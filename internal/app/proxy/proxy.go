@@ -56,6 +56,9 @@ type Proxy struct {
 	closeOnce sync.Once
 	wg        sync.WaitGroup
 
+	// idle is members.Config.Idle.
+	idle atomic.Pointer[string]
+
 	clients, memory atomic.Int64
 	// evicting lets one goroutine at a time close clients. evictionDue is set while one is about to begin.
 	evicting    sync.Mutex
@@ -91,16 +94,18 @@ func Start(cfg Config) (*Proxy, error) {
 	p.cluster = &route.Cluster{Shared: p.shared}
 	p.running, p.stopRunning = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
+	p.idle.Store(new(encodeIdle(nil)))
 	stateFile, remembered := openStateFile(cfg)
 	p.atlas = atlas.New(p.running, atlas.Config{
 		Cluster: p.cluster, NewShard: p.newShard, Changed: p.reroute, About: cfg.about(stateFile != nil),
 		Members: members.Config{
 			Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.noteLinks,
 			Cluster: cfg.Cluster, Splits: cfg.Split, SlowPipelines: &p.shared.SlowPipelines, Log: cfg.Log,
-			Remembered: remembered,
+			Remembered: remembered, Idle: &p.idle,
 		},
 	})
 	p.wg.Go(p.atlas.Run)
+	p.wg.Go(p.listIdle)
 	p.startLoops()
 	if err := p.openSockets(); err != nil {
 		p.Close()

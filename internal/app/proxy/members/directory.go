@@ -67,7 +67,9 @@ type Config struct {
 	SeedShards    *atomic.Pointer[[]string]
 	// About, unless it is nil, always has the proxy's present link.About as JSON.
 	About *atomic.Pointer[string]
-	Log   *slog.Logger
+	// Idle, unless it is nil, always has the present list of loginuse.Idle as JSON.
+	Idle *atomic.Pointer[string]
+	Log  *slog.Logger
 }
 
 // Directory knows the nodes.

@@ -2,6 +2,7 @@ package members
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
@@ -48,14 +49,19 @@ func (n *Node) isIndirect() bool {
 	})
 }
 
-// introduce sends the proxy's link.About if the node has not got the present one.
+// introduce sends the proxy's idle clients and its link.About, if the node has not got the present ones. A node takes a
+// proxy that has sent only the second for an older one.
 func (s *sideConn) introduce() {
-	current := s.node.dir.cfg.About
+	s.tell("IDLE", s.node.dir.cfg.Idle, &s.idle)
+	s.tell("ABOUT", s.node.dir.cfg.About, &s.introduced)
+}
+
+func (s *sideConn) tell(word string, current *atomic.Pointer[string], told *string) {
 	if current == nil || s.conn == nil {
 		return
 	}
-	if about := *current.Load(); about != s.introduced {
-		s.introduced = about
-		_, _ = s.do("REDOUBT", "LINK", "ABOUT", about) // It is only for operators, and the next connection tries again.
+	if text := *current.Load(); text != *told {
+		*told = text
+		_, _ = s.do("REDOUBT", "LINK", word, text) // It is only for operators, and the next connection tries again.
 	}
 }

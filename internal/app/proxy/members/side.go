@@ -30,8 +30,8 @@ type sideConn struct {
 	// view is the node's last answer about the shards, and announced the proxy's last word about them.
 	view      *link.Table
 	announced []string
-	// introduced is the last link.About that was sent.
-	introduced string
+	// introduced and idle are the last link.About and the last list of loginuse.Idle that were sent.
+	introduced, idle string
 }
 
 var errForeign = errors.New("the node is not known to belong to the proxy's cluster")

@@ -122,6 +122,26 @@ func (s *Session) Login() int {
 	return s.state.loginRevision
 }
 
+// HeldLogin is the AUTH command with which a Session will log in at its next node.
+type HeldLogin string
+
+// Credentials returns the user and the password of a HeldLogin that is not empty.
+func (l HeldLogin) Credentials() (user string, password []byte) {
+	args := argsOf([]byte(l))
+	if len(args) == 2 {
+		return "default", args[1]
+	}
+	return string(args[1]), args[2]
+}
+
+// HeldLogin returns the application's login while the Session has no node that knows of it, and "" otherwise.
+func (s *Session) HeldLogin() HeldLogin {
+	if s.phase >= ready || s.Login() == 0 {
+		return ""
+	}
+	return HeldLogin(s.state.login)
+}
+
 // Head returns the first command without a reply. There must be one.
 func (s *Session) Head() Call { return s.Calls().First() }
 

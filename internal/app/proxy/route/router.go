@@ -212,6 +212,9 @@ func (r *Router) Subscribes() bool { return slices.ContainsFunc(r.upstreams, (*U
 // Pops reports whether a blocking pop has been sent, and may yet bring an element.
 func (r *Router) Pops() bool { return r.main.Pops() }
 
+// HeldLogin is that of relay.Session.
+func (r *Router) HeldLogin() relay.HeldLogin { return r.main.HeldLogin() }
+
 // Backlog returns the size of the input that waits for replies. While that is large, the caller should stop reading
 // from the application. relay.Session.Backlog has the details.
 func (r *Router) Backlog() int { return r.main.Backlog() }

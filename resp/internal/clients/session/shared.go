@@ -8,6 +8,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
+	"github.com/redoubtdb/redoubt/internal/base/contract/loginuse"
+	"github.com/redoubtdb/redoubt/resp/auth"
 )
 
 // Shared is the part of a Session that any goroutine may use, for example for CLIENT LIST and CLIENT KILL.
@@ -61,8 +63,13 @@ type Application struct {
 	Owning  atomic.Uint64
 	// About is that of clientuse.Proxy.
 	About atomic.Pointer[link.About]
+	// Idle is nil until the proxy has named its idle clients with REDOUBT LINK IDLE.
+	Idle atomic.Pointer[[]loginuse.Idle]
 	// AskedInfo is set by the first REDOUBT LINK INFO.
 	AskedInfo atomic.Bool
+	// Cancels is set on the connection through which a proxy cancels writes. That connection borrows the login of a
+	// client and keeps it after the client has left, so it is no sign that the password is still needed.
+	Cancels atomic.Bool
 	// OwnProtocol is the command, such as MONITOR, since which the proxy passes the connection on unseen, or nil.
 	OwnProtocol atomic.Pointer[command.Spec]
 }
@@ -108,4 +115,6 @@ type Who struct {
 	User atomic.Pointer[acl.User]
 	// Login is nil unless the client has got in with a password, or for lack of one.
 	Login atomic.Pointer[Login]
+	// Password is nil unless the client is logged in with one of its user's passwords.
+	Password atomic.Pointer[auth.Credential]
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
+	"github.com/redoubtdb/redoubt/internal/base/contract/loginuse"
 	"github.com/redoubtdb/redoubt/resp/internal/clients/session"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/observe/slotuse"
@@ -44,6 +45,8 @@ type Backend interface {
 // Clients are those of the whole server.
 type Clients interface {
 	SlotUse() slotuse.Report
+	// PasswordUse covers all users if user is empty.
+	PasswordUse(user string) loginuse.Report
 }
 
 // Roles is what the family asks of role.View.
@@ -70,6 +73,9 @@ var Commands = []commands.Entry[Env]{{
 			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, "+
 				"or changes the shards.").
 			WithComplexity("O(N) for N shards or slots").As(effect.Operation),
+		sub("passwords [username]", -2, commands.AdminAnyTime, Env.passwords,
+			"Returns as JSON when and from where each password was last used at this node.").
+			WithComplexity("O(N) for N clients and passwords").As(effect.Operation),
 		sub("digest", 2, command.Admin|command.NoScript, Env.digest,
 			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys").
 			As(effect.Operation),
@@ -87,6 +93,17 @@ var Commands = []commands.Entry[Env]{{
 
 func sub(syntax string, arity int, f command.Flags, run commands.Handler[Env], summary string) commands.Entry[Env] {
 	return commands.New("cluster", "redoubt|"+syntax, arity, f, "0.1.0", run, summary)
+}
+
+func (e Env) passwords(w *wire.Writer, args [][]byte) {
+	switch len(args) {
+	case 2:
+		commands.ReplyJSON(w, e.Clients.PasswordUse(""))
+	case 3:
+		commands.ReplyJSON(w, e.Clients.PasswordUse(string(args[2])))
+	default:
+		w.Error(command.ErrSyntax)
+	}
 }
 
 // digest replies with the applied index and a fingerprint, which is equal on all nodes at that index.

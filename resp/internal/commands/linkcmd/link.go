@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/effect"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link/referral"
+	"github.com/redoubtdb/redoubt/internal/base/contract/loginuse"
 	"github.com/redoubtdb/redoubt/internal/base/contract/receipt"
 	"github.com/redoubtdb/redoubt/internal/base/netio/mux"
 	"github.com/redoubtdb/redoubt/internal/base/release"
@@ -94,7 +95,7 @@ var Commands = []commands.Entry[Env]{{
 			"FENCE batches(link batch)... | RETURN undelivered(link batch position)... | "+
 			"STREAMS version | ROUTES [option...] | SHARDS | "+
 			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json | "+
-			"MARKS | RESUME position count digest channels patterns name...)", -3,
+			"IDLE clients | MARKS | RESUME position count digest channels patterns name...)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -150,6 +151,8 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.info(w)
 	case is("about", 4):
 		e.about(w, args[3])
+	case is("idle", 4):
+		e.idle(w, args[3])
 	case is("members", 3):
 		commands.ReplyJSON(w, e.Members())
 	case is("members", 4):
@@ -373,10 +376,14 @@ func (e Env) info(w *wire.Writer) {
 }
 
 // noteProbe marks the connection of a proxy that probes this node without having introduced itself, as those up to
-// 1.1.0 do. Only probes repeat INFO, and later proxies send ABOUT after the first.
+// 1.1.0 do. Later proxies send ABOUT after the first INFO. Apart from probes, only the connection that cancels writes
+// repeats INFO, in order to stay open. That one has stated a client's address.
 func (e Env) noteProbe() {
 	proxy := &e.Session.Shared.ProxyFor
-	if proxy.AskedInfo.Swap(true) && !e.Batch.proxied && proxy.About.Load() == nil {
+	switch repeats := proxy.AskedInfo.Swap(true); {
+	case repeats && e.Batch.proxied:
+		proxy.Cancels.Store(true)
+	case repeats && proxy.About.Load() == nil:
 		proxy.About.Store(new(link.About))
 	}
 }
@@ -388,6 +395,16 @@ func (e Env) about(w *wire.Writer, text []byte) {
 		return
 	}
 	e.Session.Shared.ProxyFor.About.Store(about)
+	w.Simple("OK")
+}
+
+func (e Env) idle(w *wire.Writer, text []byte) {
+	var clients []loginuse.Idle
+	if len(text) > loginuse.IdleBytesMax || json.Unmarshal(text, &clients) != nil || len(clients) > loginuse.IdleMax {
+		w.Error(command.ErrSyntax)
+		return
+	}
+	e.Users.NoteIdle(e.Session, clients)
 	w.Simple("OK")
 }
 

@@ -29,8 +29,9 @@ type logins struct {
 	enforce atomic.Pointer[func()]
 }
 
-// NoteLogin puts a login on trial. hash is that of its password, or "".
+// NoteLogin puts a login on trial, and notes the use of its password. hash is that of the password, or "".
 func (r *Registry) NoteLogin(s *session.Session, hash string) {
+	r.notePassword(s, hash)
 	if r.cluster == nil {
 		return
 	}

@@ -35,6 +35,8 @@ func (r *Registry) Logout(s *session.Session) {
 	s.SetUser(accounts, a, a.User.Accepts(""))
 	if s.Authenticated {
 		r.NoteLogin(s, "")
+	} else {
+		r.notePassword(s, "")
 	}
 }
 

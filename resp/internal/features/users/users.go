@@ -42,7 +42,7 @@ type Backend interface {
 	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
 }
 
-// Config configures a Registry. Seed, OnFile, Renames and Cluster may be nil.
+// Config configures a Registry. Seed, OnFile, Renames, Now and Cluster may be nil.
 type Config struct {
 	Backend       Backend
 	Barrier       *catchup.Barrier
@@ -101,6 +101,7 @@ type Registry struct {
 	seeding   chan struct{} // has an element during logSeed, which waits for the log
 	enforcing sync.Mutex    // serializes Enforce
 	throttle  auth.Throttle
+	ledger    *auth.Ledger
 }
 
 // New returns a Registry with the seed, or else with the default user alone.
@@ -110,6 +111,10 @@ func New(c Config) *Registry {
 		renames: c.Renames, entryBytesMax: c.EntryBytesMax, logger: c.Logger, now: c.Now, seed: c.Seed,
 		Barrier: c.Barrier, changed: make(chan struct{}, 1), seedDigest: c.Seed.Digest(), cluster: c.Cluster,
 	}
+	if r.now == nil {
+		r.now = time.Now
+	}
+	r.ledger = auth.NewLedger(r.now())
 	r.logins.pending, r.seeding = make(chan struct{}, 1), make(chan struct{}, 1)
 	if r.OnFile == nil {
 		r.OnFile = func(*acl.Users) {}
