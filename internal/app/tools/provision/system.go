@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -40,23 +41,48 @@ func (System) Account(name string) (Account, error) {
 	return Account{UID: ids[0], GIDs: ids[1:]}, nil
 }
 
-// IsRunning implements Machine. It asks for one unit at a time, because systemctl succeeds if any of several is active.
+// IsRunning implements Machine.
 func (System) IsRunning(ctx context.Context, units []string) bool {
-	for _, unit := range units {
-		for _, question := range []string{"is-active", "is-enabled"} {
-			if exec.CommandContext(ctx, "systemctl", question, "--quiet", unit).Run() != nil {
-				return false
-			}
-		}
-	}
-	return true
+	return len(unitsThatAreNot(ctx, "is-active", units)) == 0 && len(unitsThatAreNot(ctx, "is-enabled", units)) == 0
 }
 
-// Enable implements Machine.
+// unitsThatAreNot returns the units for which systemctl denies a question. It asks for one unit at a time, because
+// systemctl succeeds if the answer is yes for any of several.
+func unitsThatAreNot(ctx context.Context, question string, units []string) []string {
+	return slices.DeleteFunc(slices.Clone(units), func(unit string) bool {
+		return systemctl(ctx, question, "--quiet", unit) == nil
+	})
+}
+
+// Enable implements Machine. If the start fails, it puts each unit back as it was. Otherwise a proxy that has failed
+// because a Redis has its port would take that port at the next boot, or as soon as Redis restarts.
 func (System) Enable(ctx context.Context, units []string) error {
-	systemctl := exec.CommandContext(ctx, "systemctl", append([]string{"enable", "--now"}, units...)...)
-	if output, err := systemctl.CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", systemctl, err, strings.TrimSpace(string(output)))
+	disabled, stopped := unitsThatAreNot(ctx, "is-enabled", units), unitsThatAreNot(ctx, "is-active", units)
+	if err := ctx.Err(); err != nil { // The answers are then not those of systemd.
+		return err
+	}
+	err := systemctl(ctx, append([]string{"enable", "--now"}, units...)...)
+	if err == nil {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx) // The start may have failed because it was interrupted.
+	undo := func(verb string, units []string) {
+		if len(units) == 0 {
+			return
+		}
+		if undoErr := systemctl(ctx, append([]string{verb}, units...)...); undoErr != nil {
+			err = fmt.Errorf("%w; undoing that has failed too: %w", err, undoErr)
+		}
+	}
+	undo("disable", disabled)
+	undo("stop", stopped)
+	return err
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", cmd, err, strings.TrimSpace(string(output)))
 	}
 	return nil
 }
