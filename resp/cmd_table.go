@@ -126,7 +126,7 @@ func adminEnv(c *conn) admincmd.Env {
 	s := c.srv
 	return admincmd.Env{
 		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, Clients: serverView{s},
-		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Table: s.table,
+		Imports: imports.Control{Backend: s.backend, Roles: c.roles(), Serving: s.ctx}, Table: s.table,
 	}
 }
 
@@ -208,7 +208,7 @@ func replEnv(c *conn) replcmd.Env {
 	s := c.srv
 	return replcmd.Env{
 		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.shownRoles(), Failover: s.failover,
-		Imports: imports.Control{Backend: s.backend, StandIn: s.standIn, Serving: s.ctx},
+		Imports: imports.Control{Backend: s.backend, Roles: c.roles(), StandIn: s.standIn, Serving: s.ctx},
 		Config:  s.cfg, AbortTimeout: s.timeouts.abortFailover, Members: s.otherMembers(),
 	}
 }
@@ -216,7 +216,7 @@ func replEnv(c *conn) replcmd.Env {
 func sentinelEnv(c *conn) sentinelcmd.Env {
 	s := c.srv
 	return sentinelcmd.Env{
-		Backend: s.backend, Roles: s.roles, Failover: s.failover, Info: &s.reporter, Peers: s.sentinels.Peers,
+		Backend: s.backend, Roles: c.roles(), Failover: s.failover, Info: infoEnv(c), Peers: s.sentinels.Peers,
 		Session: &c.Session, Config: s.cfg, Log: s.log, Members: s.otherMembers(),
 	}
 }

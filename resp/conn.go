@@ -263,3 +263,6 @@ func (c *conn) publishSession() { c.Publish(c.w.Protocol()) }
 
 // roles returns the node's role as it appears at the client's port.
 func (c *conn) roles() *role.View { return c.srv.roles.For(&c.Session) }
+
+// UsesTLS implements sentinelcmd.Subscriber.
+func (c *conn) UsesTLS() bool { return c.Secure }

@@ -43,7 +43,7 @@ const (
 
 func (e Env) info(w *wire.Writer, args [][]byte) {
 	to := reader{roles: e.PortRoles, asSentinel: e.Session.AnswersAsSentinel(), modern: w.Modern()}
-	to.hidesKeys = !e.Session.SeesAllKeys()
+	to.hidesKeys, to.secure = !e.Session.SeesAllKeys(), e.Session.Secure
 	if a, ok := e.Session.LAddr.(*net.TCPAddr); ok && e.Session.Port != session.DataPort {
 		to.port = a.Port
 	}
@@ -63,6 +63,7 @@ type reader struct {
 	asSentinel bool
 	modern     bool // see command.IsModern
 	hidesKeys  bool // see info.Text.HidesKeys
+	secure     bool // the client uses TLS
 	port       int  // see info.Process.Port
 }
 
@@ -71,6 +72,9 @@ type reader struct {
 func (r *Reporter) Text(asSentinel bool, words ...string) string {
 	return r.text(reader{roles: r.Roles, asSentinel: asSentinel}, words)
 }
+
+// DefaultText returns the default sections of a data server's INFO, with the addresses that the client can use.
+func (e Env) DefaultText() string { return e.text(reader{roles: e.PortRoles}, nil) }
 
 // usualBytes is enough room for the default sections, unless many databases or errors are listed.
 const usualBytes = 8 << 10
@@ -155,7 +159,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Cluster(to.roles.ClusterMode(), st)
 	})
 	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
-	section("Raft", byDefault, func() { t.Raft(node(), b.LeaderAddr()) })
+	section("Raft", byDefault, func() { t.Raft(node(), to.roles.ClientAddr(b.LeaderAddr())) })
 	if all || defaults || has("archive") {
 		if a := node().Archive; a != nil || has("archive") {
 			section("Archive", byDefault, func() { t.Archive(a) })
@@ -167,7 +171,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		}
 	}
 	section("Sentinel", toSentinel, func() {
-		t.Sentinel(r.Config.String("sentinel-master-name"), r.Roles.Topology())
+		t.Sentinel(r.Config.String("sentinel-master-name"), r.Roles.Topology().ForClient(to.secure))
 	})
 	return t.String()
 }

@@ -70,6 +70,7 @@ type Backend interface {
 type Roles interface {
 	Role() info.Role
 	Topology() *topology.View
+	ClientAddr(announced string) string
 	ClusterMode() bool
 	SlotsUnknown() bool
 	NoteAsked(*session.Session)

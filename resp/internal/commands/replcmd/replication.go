@@ -70,6 +70,7 @@ type Backend interface {
 type Roles interface {
 	Role() info.Role
 	Master() bool
+	ClientAddr(announced string) string
 	WithCause(text string) string
 	NoteAsked(*session.Session)
 	FindTarget(ctx context.Context, host string, port int) role.Target
@@ -199,7 +200,8 @@ func (e Env) promote(w *wire.Writer) {
 	case !b.Leading() && b.LeaderAddr() == "":
 		w.Error(e.Roles.WithCause("ERR could not end the import: " + command.ErrLeaderUnknown.Error()))
 	case !b.Leading():
-		w.Error("ERR the cluster is importing from a Redis server; send this to the leader at " + b.LeaderAddr())
+		w.Error("ERR the cluster is importing from a Redis server; send this to the leader at " +
+			e.Roles.ClientAddr(b.LeaderAddr()))
 	default:
 		e.Imports.End(e.Session.Ctx, w, false)
 	}

@@ -44,7 +44,12 @@ func (w *Watcher) announceLeader(ctx context.Context, name string, m sentinel.Ma
 	if net.ParseIP(m.Host) != nil {
 		host = ip // A Sentinel that uses IP addresses does not resolve names.
 	}
-	if m.Host == host && m.Port == strconv.Itoa(port) || !w.hasMember(write, m) {
+	t := w.Roles.Topology()
+	isMember := w.Node.Member(net.JoinHostPort(m.Host, m.Port)) || hasMaster(write, t, m)
+	if secure := t.ForClient(true); !isMember && hasMaster(write, secure, m) { // These Sentinels use TLS.
+		isMember, port = true, secure.Nodes[0].Port
+	}
+	if m.Host == host && m.Port == strconv.Itoa(port) || !isMember {
 		w.Peers.Settle(name, m)
 		return
 	}
@@ -74,12 +79,9 @@ func numericHost(ctx context.Context, host string) string {
 	return host
 }
 
-// hasMember reports whether the master that Sentinels monitor is a member of this cluster.
-func (w *Watcher) hasMember(ctx context.Context, m sentinel.Master) bool {
-	if w.Node.Member(net.JoinHostPort(m.Host, m.Port)) {
-		return true
-	}
-	return slices.ContainsFunc(w.Roles.Topology().Nodes, func(n topology.Node) bool {
-		return strconv.Itoa(n.Port) == m.Port && numericHost(ctx, n.Host) == m.Host
+// hasMaster reports whether a view has a node at the address of the master that Sentinels monitor.
+func hasMaster(ctx context.Context, t *topology.View, m sentinel.Master) bool {
+	return slices.ContainsFunc(t.Nodes, func(n topology.Node) bool {
+		return strconv.Itoa(n.Port) == m.Port && (n.Host == m.Host || numericHost(ctx, n.Host) == m.Host)
 	})
 }

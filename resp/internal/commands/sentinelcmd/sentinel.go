@@ -33,10 +33,8 @@ type Env struct {
 	Backend  Backend
 	Roles    Roles
 	Failover *failover.Coordinator
-	// Info returns the sections of this node's INFO.
-	Info interface {
-		Text(asSentinel bool, sections ...string) string
-	}
+	// Info returns this node's INFO.
+	Info    interface{ DefaultText() string }
 	Peers   *sentinel.Peers
 	Members members.Others
 	Config  *config.Config
@@ -54,6 +52,7 @@ type Backend interface {
 type Roles interface {
 	Topology() *topology.View
 	OwnAddr() string
+	ClientAddr(announced string) string
 	LeaderAddr() string
 }
 
@@ -117,12 +116,15 @@ func refuses(why string) commands.Handler[Env] {
 	}
 }
 
+// topology returns the nodes at the ports that the client can use.
+func (e Env) topology() *topology.View { return e.Roles.Topology().ForClient(e.Session.Secure) }
+
 const errNoSuchMaster = "ERR No such master with that name"
 
 // withMaster wraps a subcommand whose argument is the master's name.
 func withMaster(run func(e Env, w *wire.Writer, t *topology.View)) commands.Handler[Env] {
 	return func(e Env, w *wire.Writer, args [][]byte) {
-		t := e.Roles.Topology()
+		t := e.topology()
 		if string(args[2]) != e.masterName() || t.Master == nil {
 			w.Error(errNoSuchMaster)
 			return
@@ -132,7 +134,7 @@ func withMaster(run func(e Env, w *wire.Writer, t *topology.View)) commands.Hand
 }
 
 func (e Env) addr(w *wire.Writer, args [][]byte) {
-	t := e.Roles.Topology()
+	t := e.topology()
 	if string(args[2]) != e.masterName() || t.Master == nil || t.Removed { // Clients then ask the next Sentinel.
 		w.NullArray()
 		return
@@ -147,7 +149,7 @@ func (e Env) master(w *wire.Writer, t *topology.View) {
 }
 
 func (e Env) masters(w *wire.Writer, _ [][]byte) {
-	t := e.Roles.Topology()
+	t := e.topology()
 	if t.Master == nil {
 		w.Array(0)
 		return
@@ -222,7 +224,7 @@ func (e Env) failover(w *wire.Writer, _ *topology.View) {
 }
 
 func (e Env) reset(w *wire.Writer, args [][]byte) {
-	if e.Roles.Topology().Master != nil && glob.Match(string(args[2]), e.masterName(), false) {
+	if e.topology().Master != nil && glob.Match(string(args[2]), e.masterName(), false) {
 		w.Int(1)
 		return
 	}
@@ -236,7 +238,7 @@ func (e Env) isDown(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrNotInteger)
 		return
 	}
-	t, down := e.Roles.Topology(), int64(0)
+	t, down := e.topology(), int64(0)
 	if m := t.Master; m != nil && m.Host == string(args[2]) && int64(m.Port) == port && t.SubjectivelyDown() {
 		down = 1
 	}
@@ -248,7 +250,7 @@ func (e Env) isDown(w *wire.Writer, args [][]byte) {
 
 // infoCache replies with this node's INFO, and with null for the others, whose INFO it never fetches.
 func (e Env) infoCache(w *wire.Writer, args [][]byte) {
-	t := e.Roles.Topology()
+	t := e.topology()
 	if !slices.Contains(commands.Strings(args[2:]), e.masterName()) || t.Master == nil {
 		w.Array(0)
 		return
@@ -261,7 +263,7 @@ func (e Env) infoCache(w *wire.Writer, args [][]byte) {
 		w.Array(2)
 		w.Int(0)
 		if n.Myself {
-			w.BulkString(e.Info.Text(false, "default"))
+			w.BulkString(e.Info.DefaultText())
 		} else {
 			w.Null()
 		}
@@ -277,7 +279,7 @@ func (e Env) config(w *wire.Writer, args [][]byte) {
 		w.Error("ERR Only SENTINEL CONFIG GET <option> / SET <option> <value> are supported.")
 		return
 	}
-	host, port := topology.SplitAddr(e.Roles.OwnAddr())
+	host, port := topology.SplitAddr(e.Roles.ClientAddr(e.Roles.OwnAddr()))
 	var found sentinel.Instance
 	for _, kv := range [][2]string{
 		{"resolve-hostnames", "yes"}, {"announce-hostnames", "yes"},

@@ -62,9 +62,7 @@ func (w *Watcher) PublishEvents(ctx context.Context) {
 			if is != leader {
 				w.Log.Info("the leader has changed", "leader", is, "previous", leader)
 			}
-			for _, e := range sentinel.Events(w.Config.String(masterNameSetting), seen, t) {
-				w.publishEvent(e[0], e[1])
-			}
+			w.publishChanges(seen, t)
 			seen, leader, looked = t, is, time.Now()
 		}
 		busy := hasSubscribers(w.Events.Hub) || hasSubscribers(w.Events.SentinelHub)
@@ -92,12 +90,22 @@ func settledTopology(ctx context.Context, roles Roles, seen *topology.View) (_ *
 
 func hasSubscribers(h *pubsub.Hub) bool { return h.Len(pubsub.Channel)+h.Len(pubsub.Pattern) > 0 }
 
+// publishChanges publishes the events between two views. They name ports, so clients with TLS get events of their own.
+func (w *Watcher) publishChanges(before, now *topology.View) {
+	name := w.Config.String(masterNameSetting)
+	for _, usesTLS := range []bool{false, true} {
+		for _, e := range sentinel.Events(name, before.ForClient(usesTLS), now.ForClient(usesTLS)) {
+			w.publishEvent(e[0], e[1], otherClients{usesTLS})
+		}
+	}
+}
+
 // publishEvent sends a Sentinel event to this node's subscribers. On a data port, patterns that start with * are meant
 // for application messages and are skipped. The exception is +switch-master, because lettuce listens to Sentinels only
 // with PSUBSCRIBE *.
-func (w *Watcher) publishEvent(channel, text string) {
+func (w *Watcher) publishEvent(channel, text string, except output.Filter) {
 	d := w.Events.Delivery()
-	d.Except = standaloneClients{}
+	d.Except = except
 	batch := w.Events.SentinelHub.Begin(&d)
 	batch.Publish(channel, text, nil)
 	batch.End()
@@ -109,12 +117,19 @@ func (w *Watcher) publishEvent(channel, text string) {
 }
 
 // Subscriber is the connection behind an output.Receiver.
-type Subscriber interface{ Standalone() bool }
+type Subscriber interface {
+	Standalone() bool
+	UsesTLS() bool
+}
 
-// standaloneClients matches the clients of the standalone port, for whom the master never changes.
-type standaloneClients struct{}
+// otherClients matches the clients for whom an event is not meant: those of the other kind of port, and those of the
+// standalone port, for whom the master never changes.
+type otherClients struct{ eventIsForTLS bool }
 
-func (standaloneClients) Matches(r output.Receiver) bool {
+func (o otherClients) Matches(r output.Receiver) bool {
 	client, ok := r.(Subscriber)
-	return ok && client.Standalone()
+	if !ok {
+		return o.eventIsForTLS
+	}
+	return client.Standalone() || client.UsesTLS() != o.eventIsForTLS
 }

@@ -39,6 +39,8 @@ type Backend interface {
 // Control starts and ends imports. Its methods write one reply.
 type Control struct {
 	Backend Backend
+	// Roles gives the address at which the client reaches a member.
+	Roles   interface{ ClientAddr(announced string) string }
 	Serving context.Context // ends when the server closes
 	// StandIn is set only for REPLICAOF, which makes a node that stands in for Redis a lasting replica.
 	StandIn replication.StandIn
@@ -69,7 +71,7 @@ func (c Control) Start(ctx context.Context, w *wire.Writer, from Source, replace
 	if !b.Leading() {
 		w.Error("ERR " + net.JoinHostPort(from.Host, strconv.Itoa(from.Port)) +
 			" is not a member of this cluster. To import from a Redis server, send this to the leader at " +
-			b.LeaderAddr())
+			c.Roles.ClientAddr(b.LeaderAddr()))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -18,6 +18,8 @@ func (n node) Leading() bool                   { return n.leading }
 func (n node) LeaderAddr() string              { return "l:1" }
 func (n node) ImportInfo() (info.Import, bool) { return info.Import{Host: "current", Port: 1}, true }
 
+func (node) ClientAddr(addr string) string { return "the TLS port of " + addr }
+
 // StartImport waits for a source that never answers.
 func (n node) StartImport(ctx context.Context, _ Source, _ bool) error {
 	<-ctx.Done()
@@ -33,10 +35,10 @@ func TestStart(t *testing.T) {
 		want    string
 	}{
 		{"current", false, "+OK Already connected"},
-		{"other", false, "send this to the leader at l:1"},
+		{"other", false, "send this to the leader at the TLS port of l:1"},
 		{"other", true, "-ERR the import was not started: context canceled"},
 	} {
-		w, c := wire.NewWriter(), Control{Backend: node{leading: tc.leading}, Serving: closed}
+		w, c := wire.NewWriter(), Control{Backend: node{leading: tc.leading}, Roles: node{}, Serving: closed}
 		c.Start(t.Context(), w, Source{Host: tc.host, Port: 1}, false)
 		testenv.Contains(t, string(w.Bytes()), tc.want)
 	}

@@ -78,6 +78,8 @@ type Replica struct {
 type View struct {
 	*shared
 	standalone bool
+	// secure is set for clients with TLS, whom Role and ClientAddr send to the TLS ports.
+	secure bool
 }
 
 // shared is what the views of a node have in common.
@@ -101,8 +103,8 @@ type shared struct {
 	holdAtLeader atomic.Bool
 	// cutOffAt is when DismissWhenCutOff last closed the clients, or nil.
 	cutOffAt atomic.Pointer[time.Time]
-	// standaloneView is the view from the standalone port.
-	standaloneView View
+	// These are the views from the standalone port, and from the TLS ports of both kinds.
+	standaloneView, secureView, secureStandaloneView View
 }
 
 // NewView returns the view from the data port of a node that starts now.
@@ -115,6 +117,8 @@ func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
 	}
 	s.demoted.Store(new(demotion))
 	s.standaloneView = View{shared: s, standalone: true}
+	s.secureView = View{shared: s, secure: true}
+	s.secureStandaloneView = View{shared: s, standalone: true, secure: true}
 	return &View{shared: s}
 }
 
@@ -132,6 +136,9 @@ func (v *View) Role() info.Role {
 	if master {
 		for _, r := range all {
 			if rv, ok := viewReplica(r, out.Node.FirstIndex); ok && !r.Witness {
+				if v.secure {
+					rv.Port = cmp.Or(r.TLSPort, rv.Port)
+				}
 				out.Replicas = append(out.Replicas, rv)
 			}
 		}
@@ -151,7 +158,7 @@ func (v *View) Role() info.Role {
 			addr = join[0]
 		}
 	}
-	out.Host, out.Port = v.masterAddr(addr)
+	out.Host, out.Port = v.masterAddr(v.ClientAddr(addr))
 	return out
 }
 
@@ -287,6 +294,21 @@ func RedisAddr(addr string) string {
 		return ""
 	}
 	return host + ":" + port // Redis writes IPv6 addresses without brackets.
+}
+
+// ClientAddr returns the address at which this view's clients reach the member that announces addr.
+func (v *View) ClientAddr(addr string) string {
+	if !v.secure {
+		return addr
+	}
+	own := v.backend.NodeInfo()
+	for _, r := range append(v.backend.Replicas(), Replica{RespAddr: own.RespAddr, TLSPort: own.TLSPort}) {
+		if r.RespAddr == addr && r.TLSPort != 0 {
+			host, _ := topology.SplitAddr(addr)
+			return net.JoinHostPort(host, strconv.Itoa(r.TLSPort))
+		}
+	}
+	return addr
 }
 
 // TLSAddr returns the address at which the node with a client address serves TLS, if that is another one. In a shard it

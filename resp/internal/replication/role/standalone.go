@@ -19,8 +19,13 @@ const ErrSharded = "ERR the standalone port serves no cluster of several shards:
 
 // For returns the view from a client's port.
 func (v *View) For(s *session.Session) *View {
-	if s.Standalone() {
+	switch standalone := s.Standalone(); {
+	case standalone && s.Secure:
+		return &v.secureStandaloneView
+	case standalone:
 		return &v.standaloneView
+	case s.Secure:
+		return &v.secureView
 	}
 	return v
 }

@@ -69,11 +69,7 @@ func viewOf(p *slots.ShardInfo) *View {
 // UseTLSPorts replaces the port of each node that has a TLS port beside it.
 func (c Cluster) UseTLSPorts() {
 	for _, s := range c {
-		for i := range s.Nodes {
-			if n := &s.Nodes[i]; n.TLSPort != 0 {
-				n.Port = n.TLSPort
-			}
-		}
+		s.View = s.ForClient(true)
 	}
 }
 

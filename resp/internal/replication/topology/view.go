@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strconv"
@@ -41,6 +42,24 @@ type View struct {
 	LastContact      time.Duration
 	// Removed is set if this node has left the cluster, and so will never hear of another Master.
 	Removed bool
+}
+
+// ForClient returns the view with the ports that a client can use. One that has asked over TLS will connect with TLS,
+// so it gets a copy in which a node that has both kinds of port shows the one for TLS. A nil view stays nil.
+func (t *View) ForClient(usesTLS bool) *View {
+	if !usesTLS || t == nil {
+		return t
+	}
+	shown := *t
+	shown.Nodes = slices.Clone(t.Nodes)
+	for i := range shown.Nodes {
+		n := &shown.Nodes[i]
+		n.Port = cmp.Or(n.TLSPort, n.Port)
+		if t.Master == &t.Nodes[i] {
+			shown.Master = n
+		}
+	}
+	return &shown
 }
 
 // Replicas are the members that serve clients and do not lead.
