@@ -32,7 +32,7 @@ func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()
 	_, leaderID := n.view.LeaderWithID()
 	st := NodeStatus{
-		ID: n.cfg.NodeID, RaftAddr: n.Self().RaftAddr, RespAddr: n.Self().RespAddr,
+		ID: n.cfg.NodeID, RaftAddr: n.Self().RaftAddr, RespAddr: n.Self().RespAddr, TLSPort: n.Self().TLSPort,
 		Version: n.cfg.Version, Level: uint32(n.cfg.Level),
 		State: n.State(), Term: n.raft.CurrentTerm(), LeaderID: string(leaderID),
 		CommitIndex: n.commitIndex(), AppliedIndex: n.machine.Index(), LastIndex: n.raft.LastIndex(),

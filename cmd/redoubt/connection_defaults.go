@@ -46,6 +46,9 @@ func applyConnectionDefaults(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	fillFlags(cmd.Flags(), e)
+	if f, ok := cmd.Flag("addr").Value.(addrFlag); ok {
+		f.admin.Options.SpareTLS = e.SpareTLS
+	}
 	return nil
 }
 

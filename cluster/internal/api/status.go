@@ -29,6 +29,7 @@ type NodeStatus struct {
 	ID            string `json:"id"`
 	RaftAddr      string `json:"raft_addr"`
 	RespAddr      string `json:"resp_addr"`
+	TLSPort       int    `json:"tls_port,omitempty"` // see MemberStatus
 	Version       string `json:"version"`
 	Level         uint32 `json:"level"` // the highest fsm.Level that the build supports
 	State         string `json:"state"` // leader, follower, candidate, removed, failed, joining

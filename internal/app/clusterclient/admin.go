@@ -148,9 +148,7 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
 		return nil, retry.NotYet(fmt.Errorf("the node at %s no longer belongs to this shard", addr))
 	}
-	for _, m := range st.Members {
-		a.Options.tlsPorts.note(m.RespAddr, m.TLSPort)
-	}
+	a.Options.TLSPorts.Learn(st)
 	return st, nil
 }
 

@@ -51,7 +51,7 @@ var ErrTwoClusters = errors.New("the addresses span two clusters")
 
 // ChooseAddr adds the default port to Addr. If Addr is a list, it picks one address for the Purpose.
 func (a *Admin) ChooseAddr() error {
-	a.Options.tlsPorts = new(tlsPorts)
+	a.Options.TLSPorts = new(TLSPorts)
 	addrs, err := SplitAddrs(a.Addr)
 	if err != nil {
 		return fmt.Errorf("--addr %w", err)

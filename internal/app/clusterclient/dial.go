@@ -28,8 +28,10 @@ type Options struct {
 	Network        network.Network  // replaces TCP in simulations
 	// Given has the addresses that the user gave. A server that they announce may have a certificate for their names.
 	Given []string
-
-	tlsPorts *tlsPorts // set by ChooseAddr, and shared by copies
+	// SpareTLS, unless it is nil, has the files with which a client without TLS reaches the members that take only TLS.
+	SpareTLS *certreload.Paths
+	// TLSPorts is set by ChooseAddr, and shared by copies.
+	TLSPorts *TLSPorts
 }
 
 const dialTimeout = 5 * time.Second
@@ -38,7 +40,8 @@ var errRedis = errors.New(`this is a Redis server, not Redoubt; "redoubt import 
 
 // Dial connects to a RESP port, and logs in if there is a password.
 func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
-	nc, err := network.Dial(ctx, o.Network, &net.Dialer{Timeout: dialTimeout}, o.route(addr))
+	o = o.withTLSIfNeeded(ctx, addr)
+	nc, err := network.Dial(ctx, o.Network, &net.Dialer{Timeout: dialTimeout}, o.Route(addr))
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +56,7 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 		defer cancel()
 		if err := tc.HandshakeContext(handshakeCtx); err != nil {
 			_ = nc.Close() // A cancelled handshake has closed it already.
-			return nil, o.diagnoseHandshake(ctx, addr, err)
+			return nil, o.diagnoseHandshake(ctx, o.Route(addr), err)
 		}
 		nc = tc
 	}

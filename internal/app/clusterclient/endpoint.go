@@ -63,6 +63,9 @@ func NodeEndpoint(cfg *config.Config) (e Endpoint) {
 		e.Files.Cert = cmp.Or(cfg.String("tls-client-cert-file"), cfg.String("tls-cert-file"))
 		e.Files.Key = cmp.Or(cfg.String("tls-client-key-file"), cfg.String("tls-key-file"))
 	}
+	if cfg.Int("tls-port") != 0 { // The other members may have no plain port.
+		e.SpareTLS = new(e.Files)
+	}
 	return e
 }
 

@@ -45,7 +45,9 @@ func (a *Admin) RefuseOtherNodes(ctx context.Context, st *cluster.ClusterStatus,
 // RefuseOtherLeader asks who answers at the leader's address only if there is a sign of a tunnel. Tools look for the
 // leader often, and must not wait for one that has just frozen.
 func (a *Admin) RefuseOtherLeader(ctx context.Context, st *cluster.ClusterStatus, leader cluster.MemberStatus) error {
-	direct := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.RespAddr == a.Addr })
+	direct := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool {
+		return m.RespAddr == a.Addr || a.Options.Route(m.RespAddr) == a.Addr
+	})
 	forwarded := !direct && isLoopback(leader.RespAddr)
 	if !forwarded && sharer(st, leader) == "" {
 		return nil

@@ -84,7 +84,7 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 	}
 	for _, s := range st.Shards {
 		for _, n := range s.Nodes {
-			a.Options.tlsPorts.note(n.RespAddr, n.TLSPort)
+			a.Options.TLSPorts.note(n.RespAddr, n.TLSPort)
 		}
 	}
 	return st, nil

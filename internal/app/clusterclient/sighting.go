@@ -122,7 +122,7 @@ func (a *Admin) look(ctx context.Context, addr string) sighting {
 		s.leader = runner{id: m.ID, instance: m.Instance}
 	}
 	for _, m := range st.Members {
-		s.members = append(s.members, m.RespAddr)
+		s.members = append(s.members, a.Options.Route(m.RespAddr))
 	}
 	if s.sharded {
 		s.retired = a.quickInfo(ctx, addr)["shard_removed"] == "1"

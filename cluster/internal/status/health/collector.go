@@ -264,6 +264,11 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.TLSPort = mem.TLSPort
 	}
 	if a != nil {
+		// After a change of ports, the log has the old ones until a leader records the new. A node of an earlier release
+		// does not report its TLS port, so the log's still counts if the address is the same.
+		if a.TLSPort != 0 || a.RespAddr != m.RespAddr {
+			m.TLSPort = a.TLSPort
+		}
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,
 			a.Version
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/errcode"
 	"github.com/redoubtdb/redoubt/internal/app/node/join"
@@ -25,6 +27,8 @@ type memberClient struct {
 	network network.Network
 	// shuns, unless it is nil, is join.Member.Shuns.
 	shuns func(addr string) bool
+	// tlsPorts are those of the statuses that the members have given.
+	tlsPorts clusterclient.TLSPorts
 	// refusalLogged is when a refusal was last logged, in Unix seconds.
 	refusalLogged atomic.Int64
 }
@@ -40,6 +44,9 @@ func (m *memberClient) ask(ctx context.Context, addr, serverName string, words .
 		if now-last >= int64(refusalLogPeriod.Seconds()) && m.refusalLogged.CompareAndSwap(last, now) {
 			m.log.Error("ANOTHER NODE REFUSES THIS NODE'S LOGIN OR COMMAND", "addr", addr, "err", err)
 		}
+	}
+	if st := new(cluster.ClusterStatus); err == nil && json.Unmarshal([]byte(reply.Text()), st) == nil {
+		m.tlsPorts.Learn(st) // The node may go on to ask the leader, at the address in this status.
 	}
 	return reply, clusterclient.Explain(err, clusterclient.Node)
 }
@@ -149,6 +156,7 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (_ *re
 	// Assume that the other nodes require TLS if this one does.
 	secure := m.cfg.NodeTLS() || m.cfg.Int("port") == 0
 	options := clusterclient.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg), Network: m.network}
+	options.TLSPorts = &m.tlsPorts
 	c, err := clusterclient.Dial(ctx, addr, options)
 	if err != nil {
 		return nil, false, err

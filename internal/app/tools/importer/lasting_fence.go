@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -58,9 +59,14 @@ func (im *importer) knownReplicas(ctx context.Context, s *liveSource, master *so
 	if err != nil {
 		return addrs
 	}
-	// Each former leader has been a replica of the source, and may be down now.
+	// Each former leader has been a replica of the source, and may be down now. If it had no plain port at that
+	// time, the Sentinels know it by its TLS port.
 	return slices.DeleteFunc(addrs, func(addr string) bool {
-		return slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return hasAddr(ctx, []string{addr}, m.RespAddr) })
+		return slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool {
+			host, _, _ := net.SplitHostPort(m.RespAddr)
+			return hasAddr(ctx, []string{addr}, m.RespAddr) ||
+				m.TLSPort != 0 && hasAddr(ctx, []string{addr}, net.JoinHostPort(host, strconv.Itoa(m.TLSPort)))
+		})
 	})
 }
 
