@@ -16,6 +16,8 @@ import (
 type (
 	// ArchiveConfig says where and how a cluster is archived.
 	ArchiveConfig = upload.Config
+	// ArchiveOnMachine is a part of an ArchiveConfig.
+	ArchiveOnMachine = upload.OnMachine
 	// ArchiveStatus is what the leader knows of the archive.
 	ArchiveStatus = upload.Status
 )

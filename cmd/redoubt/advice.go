@@ -19,7 +19,7 @@ import (
 var (
 	// adviceStart matches a command that a message advises, up to the words that may name it. A command that is only
 	// spoken of, as in "but redoubt restore keeps those", lacks such a lead-in.
-	adviceStart = regexp.MustCompile(`(?:["(\x60]|: |\b(?:[Rr]un|with|see|Otherwise) |[.;] )((?:sudo )?redoubt(?: [a-z][a-z-]*){1,3})`)
+	adviceStart = regexp.MustCompile(`(?:["(\x60]|: |\b(?:[Rr]un|with|see|Otherwise) |[.;] )((?:sudo (?:-u \S+ )?)?(redoubt(?: [a-z][a-z-]*){1,3}))`)
 	// adviceWords matches what follows a command's name, up to the punctuation that ends the command.
 	adviceWords = regexp.MustCompile(`^(?:'[^'\n]*'|[,.:][^\s"\x60]|[^\n"\x60(),.:;'])*`)
 	// prose matches a word with which the sentence goes on after a command.
@@ -38,9 +38,9 @@ type advice struct {
 
 func findAdvice(root *cobra.Command, text string) (all []advice) {
 	for _, match := range adviceStart.FindAllStringSubmatchIndex(text, -1) {
-		start := match[2]
-		cmd, _, _ := root.Find(strings.Fields(strings.TrimPrefix(text[start:match[3]], sudo))[1:])
-		rest, isNamed := strings.CutPrefix(strings.TrimPrefix(text[start:], sudo), cmd.CommandPath())
+		start, program := match[2], match[4]
+		cmd, _, _ := root.Find(strings.Fields(text[program:match[5]])[1:])
+		rest, isNamed := strings.CutPrefix(text[program:], cmd.CommandPath())
 		isUsage := strings.HasSuffix(text[:start], usageLeadIn)
 		if !isNamed || isUsage || len(all) > 0 && start < all[len(all)-1].end {
 			continue
@@ -72,15 +72,31 @@ func completeAdvice(ran *cobra.Command, text string) string {
 		return text
 	}
 	for _, a := range slices.Backward(findAdvice(ran.Root(), text)) {
-		if !a.isForThisCluster() {
+		if slices.Contains(a.args, "--config") { // It runs on a node's machine, and has all that it needs there.
 			continue
 		}
-		text = text[:a.end] + typedConnection(ran, a) + text[a.end:]
-		if ran.Flags().Changed("config") && os.Getenv("SUDO_USER") != "" { // Ordinary users cannot read a node's file.
-			text = text[:a.start] + sudo + strings.TrimPrefix(text[a.start:], sudo)
+		command := withReachableAddr(ran, text[a.start:a.end])
+		if a.isForThisCluster() {
+			command += typedConnection(ran, a)
+			if ran.Flags().Changed("config") && os.Getenv("SUDO_USER") != "" { // Ordinary users cannot read a node's file.
+				command = sudo + strings.TrimPrefix(command, sudo)
+			}
 		}
+		text = text[:a.start] + command + text[a.end:]
 	}
 	return text
+}
+
+// withReachableAddr puts a node's TLS port in the place of the plain one that it announces, if ran uses TLS.
+func withReachableAddr(ran *cobra.Command, command string) string {
+	typed, ok := ran.Flag("addr").Value.(addrFlag)
+	_, after, hasAddr := strings.Cut(command, " --addr ")
+	if !ok || !hasAddr {
+		return command
+	}
+	word, _, _ := strings.Cut(after, " ")
+	addr := strings.Trim(word, "'")
+	return strings.Replace(command, " --addr "+word, " --addr "+strings.Replace(word, addr, typed.admin.Options.Route(addr), 1), 1)
 }
 
 // typedConnection returns the connection flags of ran that an advised command takes and does not have.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -36,6 +37,7 @@ func TestAdviceGetsTheTypedConnection(t *testing.T) {
 		"and then run redoubt cluster remove 10.0.0.3^\n",
 		`see "redoubt cluster shards^", or "redoubt cluster undrain n1^".`,
 		"its newest: redoubt restore --archive 's3://a (b); or c' --addr db2:6379 --users~",
+		"on the machine of node n1: sudo -u redoubt redoubt restore --config /etc/n1.conf --addr db2:6379 --users",
 		"run redoubt archive drill^ every week; end it with redoubt import --cut-over^",
 		"is drained (see redoubt cluster undrain^)",
 		`"redoubt import redis://HOST:PORT" copies its data; run redoubt cluster recover on its data directory`,
@@ -49,8 +51,17 @@ func TestAdviceGetsTheTypedConnection(t *testing.T) {
 	}
 }
 
+func TestAdviceWithTLSNamesTheTLSPort(t *testing.T) {
+	for line, want := range map[string]string{"cluster status --tls": "db2:6379 --tls", "cluster status": "db2:6380"} {
+		ran := typed(t, line)
+		st := &cluster.ClusterStatus{Members: []cluster.MemberStatus{{RespAddr: "db2:6380", TLSPort: 6379}}}
+		ran.Flag("addr").Value.(addrFlag).admin.Options.TLSPorts.Learn(st)
+		testenv.Contains(t, completeAdvice(ran, "run redoubt cluster remove n3 --addr db2:6380"), "n3 --addr "+want)
+	}
+}
+
 func TestWrappedAdviceCanBePasted(t *testing.T) {
-	command := "redoubt restore --archive '/a  b' --cluster " + strings.Repeat("f", 99) + " --users"
+	command := "sudo -u redoubt redoubt restore --archive '/a  b' --cluster " + strings.Repeat("f", 99) + " --users"
 	var b strings.Builder
 	wrapAdvice(&b, typed(t, "cluster check"), "this replaces all data: "+command, 2)
 	testenv.Contains(t, b.String(), "data:\n  "+command)

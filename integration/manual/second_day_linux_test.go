@@ -137,7 +137,13 @@ func testAdviceWorksAsPrinted(t *testing.T, s *site) {
 	first.must("sudo " + regexp.MustCompile(`redoubt cluster abandon \w+`).FindString(status) + " --yes" + withFile)
 	checklist = first.must("sudo redoubt cluster check --production --voters 3 --patience 100s" + withFile)
 	testenv.Contains(t, checklist, "warning    archive")
-	first.runAdvice(checklist, "sudo redoubt restore")
+	// The laptop cannot read the archive, so it too must print a command for a server.
+	status = s.laptop.must("redoubt cluster status" + withFlags)
+	server := regexp.MustCompile(`machine\s+of\s+node\s+10\.0\.0\.(\d)`).FindStringSubmatch(status)
+	if server == nil {
+		t.Fatalf("the status names no machine:\n%s", status)
+	}
+	s.byPrompt["server"+server[1]][0].runAdvice(status, "sudo -u redoubt redoubt restore")
 	testenv.Contains(t, s.laptop.must("redoubt cluster check --production --patience 1m"+withFlags), " 0 warnings")
 	s.checkApplication()
 	testenv.Contains(t, s.app.must("REDISCLI_AUTH=a-password-of-the-shop redis-cli --user shop GET greeting"), "hello")

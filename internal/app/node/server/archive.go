@@ -2,10 +2,16 @@ package server
 
 import (
 	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore/connect"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -25,9 +31,28 @@ func archiveConfig(c *config.Config) (*cluster.ArchiveConfig, error) {
 		return nil, fmt.Errorf("archive-url: %w", err)
 	}
 	return &cluster.ArchiveConfig{
-		URL: url, Store: store, To: to,
+		URL: url, Store: store, To: to, OnMachine: onMachine(c),
 		Interval: c.Live("archive-interval").Duration, Retention: c.Live("archive-retention").Duration,
 	}, nil
+}
+
+// onMachine returns nil unless the archive is a folder, and the node has a file from which a command can take its
+// login. Root would not do in place of the node's user, because a server of NFS usually gives root no rights. The
+// address is named too, because flags may have overridden the node's file, and the command must reach no other cluster.
+func onMachine(c *config.Config) *cluster.ArchiveOnMachine {
+	place, _ := objstore.ParseURL(c.String("archive-url")) // The setting was checked.
+	file, err := filepath.Abs(c.File())
+	if place.Dir == "" || c.File() == "" || err != nil {
+		return nil
+	}
+	name := fmt.Sprint("#", os.Getuid())
+	if own, err := user.Current(); err == nil {
+		name = own.Username
+	}
+	return &cluster.ArchiveOnMachine{
+		Sudo:       "sudo -u " + terminal.ShellQuote(name),
+		Connection: "--config " + terminal.ShellQuote(file) + " --addr " + terminal.ShellQuote(clusterclient.NodeEndpoint(c).Addr),
+	}
 }
 
 func infoArchive(s *cluster.ArchiveStatus) *info.Archive {

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/retry"
+	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/middle/archive"
 )
@@ -147,6 +148,9 @@ func (im *importer) describeProof(ctx context.Context, s *liveSource, m archived
 	lines = append(lines, "  "+s.diffCommand(v, m, overwritten))
 	if !overwritten && s.opts.Password != "" {
 		lines = append(lines, "It takes the source's password from "+SourcePasswordEnv+".")
+	}
+	if place, _ := objstore.ParseURL(v.urls[0]); place.Dir != "" { // The node has checked its URL.
+		lines = append(lines, "The archive is a folder, so run it on a node's machine, as the node's user (sudo -u redoubt).")
 	}
 	if v.encrypted {
 		lines = append(lines, "Add --identity with the archive's private key.")

@@ -65,9 +65,8 @@ func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard
 	p.notes = nil
 	for _, c := range silent[:min(len(silent), predecessorsMax)] {
 		text := fmt.Sprintf("this cluster is new, and the archive also holds cluster %s, which was last "+
-			"seen alive at %s. If that one is lost, this replaces all data here with its newest, if you run it "+
-			"where you may read the archive: %s",
-			c.ID, archive.FormatTime(lastLife(c)), u.restoreCommand(c))
+			"seen alive at %s. If that one is lost, this replaces all data here with its newest, if you run it %s",
+			c.ID, archive.FormatTime(lastLife(c)), u.restoreAdvice(c))
 		p.notes = append(p.notes, offer{c.ID, text})
 	}
 	return p.notes, true
@@ -88,10 +87,15 @@ func isRestorable(c *archive.Cluster) bool {
 	})
 }
 
-func (u *Uploader) restoreCommand(c *archive.Cluster) string {
+// restoreAdvice says where to run the command that restores a cluster, and ends with that command.
+func (u *Uploader) restoreAdvice(c *archive.Cluster) string {
 	self, _ := u.node.Members()
-	command := fmt.Sprintf("redoubt restore --archive '%s' --cluster %s --addr %s --users",
-		strings.ReplaceAll(u.cfg.URL, "'", `'\''`), c.ID, terminal.ShellQuote(self.RespAddr))
+	leadIn, connection := "where you may read the archive:", "--addr "+terminal.ShellQuote(self.RespAddr)
+	if on := u.cfg.OnMachine; on != nil {
+		leadIn, connection = "on the machine of node "+self.ID+": "+on.Sudo, on.Connection
+	}
+	command := fmt.Sprintf("%s redoubt restore --archive '%s' --cluster %s %s --users",
+		leadIn, strings.ReplaceAll(u.cfg.URL, "'", `'\''`), c.ID, connection)
 	if slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool { return s.Runs[len(s.Runs)-1].Key != "" }) {
 		command += " --identity KEYFILE"
 	}

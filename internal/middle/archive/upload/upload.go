@@ -19,6 +19,9 @@ type Config struct {
 	// URL names Store in messages.
 	URL   string
 	Store objstore.Store
+	// OnMachine, unless it is nil, says how to run a command on this node's machine with the node's access to Store. It
+	// is set for a folder, which other machines and users may be unable to read.
+	OnMachine *OnMachine
 	// To may be zero. The node then encrypts for the recipients of the other members, if they have any.
 	To archive.Recipients
 	// Interval returns the least time between two segments. Retention returns how far back every moment is kept, or 0
@@ -27,6 +30,12 @@ type Config struct {
 	// Corrections, if not nil, returns how often log time has been corrected. It is asked after Node.Applied and
 	// Node.Snapshot, and must cover the entries that those have.
 	Corrections func() uint8
+}
+
+// OnMachine has the words, quoted for a shell, that go before and after a command of the program.
+type OnMachine struct {
+	// Sudo changes to the node's user, and Connection has the flags that reach the node and log in there.
+	Sudo, Connection string
 }
 
 func (c *Config) corrections() uint8 {
