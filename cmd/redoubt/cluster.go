@@ -245,10 +245,14 @@ func joinCommand(a *clusterclient.Admin) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join",
 		Short: "Add a running node to a cluster",
-		Long: `Add the node at --addr, which must be running and not in a cluster, to the cluster of the node at --to.
+		Long: `Add the node at --addr, which must be running and empty, to the cluster of the node at --to.
 It is a non-voter until it has caught up. The command waits through an election. It is safe to repeat: it
 succeeds if the node is a member of that cluster already, and fails if it is a member of another.
 A node waits for this command if it was started with node-id and raft-addr, but without bootstrap.
+
+A fresh node that has begun a cluster of its own gives that up if it has never had a write, a snapshot or a second
+member. It restarts for that, and so loses what CONFIG SET has changed unless its file has that too. If the join then
+fails, the node stays empty, and serves no data until you repeat the command.
 
 A member that has lost its data directory comes back in the same way. The command then waits for ten seconds,
 in which the old member must stay silent, before the node takes its place.

@@ -78,6 +78,22 @@ func TestJoinRefusalsAndRepeats(t *testing.T) {
 	})
 }
 
+func TestFreshNodeLeavesItsOwnClusterToJoin(t *testing.T) {
+	t.Parallel()
+	bed := newProcessBed(t)
+	member, fresh := formCluster(bed, 1)[0], bed.add("n2", false).start("--bootstrap")
+	member.awaitReply("OK", "SET", "k", "v")
+	fresh.awaitCluster("n2 leads alone", anyStatus)
+	_, port, _ := net.SplitHostPort(fresh.resp)
+	checkRefusals(t, []refusal{
+		{fresh, "cluster join --to " + testport.Addr(t), "connection refused"},
+		{fresh, "cluster join --to localhost:" + port, "no other cluster"},
+		{member, "cluster join --to " + fresh.resp, "has had a write"},
+	})
+	fresh.expectRun("join --to "+member.resp, 0, "n2 has joined")
+	fresh.awaitReply("v", "GET", "k")
+}
+
 func TestTransferRefusals(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, testTransferRefusals)

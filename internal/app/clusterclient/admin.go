@@ -36,6 +36,10 @@ const OpDiscard = "discard"
 // the second argument, and stops.
 const OpAbandon = "abandon"
 
+// OpLeaveUnused is the operation of REDOUBT ADMIN with which the node that gets it gives up a cluster of its own that
+// has never had a write, and restarts empty. Its argument is the client address of a member of another cluster.
+const OpLeaveUnused = "leave-unused"
+
 // Admin operates a cluster through the node at Addr. It belongs to one goroutine.
 type Admin struct {
 	Addr    string

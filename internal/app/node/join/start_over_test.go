@@ -572,3 +572,40 @@ func TestFormerDataGoOnlyWithProof(t *testing.T) {
 		})
 	}
 }
+
+func TestOperatorMakesOnlyAnUnusedNodeLeave(t *testing.T) {
+	theirs, alone, write := answers(otherAddr, ledBy("n2", "theirs")), configuration("n1"), command(fsm.EntryCalls)
+	unused := memberOf(1, alone, command(fsm.EntryTick))
+	for name, c := range map[string]struct {
+		given       []setup
+		refusal     string
+		racingWrite bool
+	}{
+		"it is unused":                  {given: given(unused, theirs)},
+		"a write comes after the check": {given: given(unused, theirs), racingWrite: true},
+		"it has had a write":            {given: given(memberOf(1, alone, write), theirs), refusal: "has had a write"},
+		"it has had a member":           {given: given(memberOf(1, configuration("n1", "n2"), alone), theirs), refusal: "second member"},
+		"it has a snapshot":             {given: given(unused, snapshotAt(1), theirs), refusal: "a snapshot"},
+		"it would found another":        {given: given(unused, theirs, expects(1)), refusal: "bootstrap-expect"},
+		"the member is silent":          {given: given(unused), refusal: "refused"},
+		"the member is in no cluster":   {given: given(unused, answers(otherAddr, waiting("n2"))), refusal: "no other cluster"},
+	} {
+		play(t, name, c.given, func(s *scene) {
+			s.host = fakeNode{s}
+			wantError(s.t, s.LeaveUnused(s.t.Context(), otherAddr), c.refusal)
+			if Restarts(s.stopped) != (c.refusal == "") {
+				s.t.Fatalf("the node stops with %v", s.stopped)
+			}
+			if c.refusal != "" {
+				return
+			}
+			// A node that has not finished stopping may still acknowledge a write.
+			testenv.Must(s.t, New(s.cfg).Conclude(s.stopped))
+			if c.racingWrite {
+				testenv.Must(s.t, s.dir.Log().StoreLog(&raft.Log{Index: 3, Term: 1, Type: write.Type, Data: write.Data}))
+			}
+			testenv.Must(s.t, s.closed().Conclude(s.stopped))
+			s.wantStartedOver(!c.racingWrite)
+		})
+	}
+}

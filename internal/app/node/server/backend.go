@@ -148,6 +148,11 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.s.member.Discard(args)
 	case clusterclient.OpAbandon:
 		return callnotes.Refusal(b.s.abandon(args))
+	case clusterclient.OpLeaveUnused:
+		if len(args) != 1 {
+			return callnotes.Refusal(errors.New("leave-unused takes the client address of a member of another cluster"))
+		}
+		return callnotes.Refusal(b.s.member.LeaveUnused(ctx, args[0]))
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
 	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,

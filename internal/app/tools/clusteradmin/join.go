@@ -29,6 +29,7 @@ type Join struct {
 
 	asked    bool // the node was told to join
 	replaces bool // it was told to wait for the place of a member
+	restarts bool // it was told to leave a cluster of its own, for which it restarts
 }
 
 // Joined is the result of a Join.
@@ -57,7 +58,7 @@ func (j *Join) Run(ctx context.Context) (joined Joined, err error) {
 	loop := retry.Loop{Patience: clusterclient.LeaderTimeout, Tries: operationTries, Pause: joinPause, Idempotent: true}
 	err = loop.Run(ctx, func() (err error) {
 		joined, err = j.attempt(ctx)
-		if j.replaces {
+		if j.replaces || j.restarts {
 			loop.Patience = replacePatience
 		}
 		return err
@@ -80,12 +81,17 @@ func (j *Join) attempt(ctx context.Context) (Joined, error) {
 	targets := j.survey(ctx)
 	// The node's status is taken last, because REPLICAOF means something else to a node that has joined meanwhile.
 	own, err := j.Node.Status(ctx, j.Node.Addr)
-	if err != nil {
+	if err != nil && j.restarts {
+		return Joined{}, retry.NotYet(err)
+	} else if err != nil {
 		return Joined{}, markPassing(err)
 	}
 	if j.isRemoved(ctx) {
 		return Joined{}, fmt.Errorf("%s was removed from its cluster; empty its data directory and start it again "+
 			"before it joins one; %s", j.name(own), finding.NoBootstrap)
+	}
+	if len(own.Members) == 1 && own.Members[0].ID == own.NodeID {
+		return Joined{}, j.leave(ctx, own, targets)
 	}
 	if len(own.Members) > 0 {
 		return j.confirm(own, targets)
@@ -200,12 +206,30 @@ func markPassing(err error) error {
 	return retry.Final(err)
 }
 
+// leave asks the only node of a cluster to give that up, which the node does only if it has never had a write. The
+// error is one that may pass if a later attempt can find the node empty.
+func (j *Join) leave(ctx context.Context, own *cluster.ClusterStatus, targets []target) error {
+	alone := j.name(own) + " is in a cluster already, as its only node"
+	failure := errJoinSelf
+	for _, t := range targets {
+		if t.addr == j.Node.Addr {
+			continue
+		}
+		if t.size() > 0 && !t.led() {
+			return clusterclient.NoLeaderError(t.status)
+		}
+		_, failure = j.Node.Do(ctx, j.Node.Addr, "REDOUBT", "ADMIN", clusterclient.OpLeaveUnused, t.addr)
+		if !errors.As(failure, new(*clusterclient.Refusal)) { // The node may stop before it has replied.
+			j.restarts = true
+			return retry.NotYet(errors.New(alone + ", and has not restarted yet"))
+		}
+	}
+	return fmt.Errorf("%s, and stays there: %v; to make it join, back up what it has, empty its data directory and "+
+		"restart it with --join %s", alone, failure, j.memberAddr(targets))
+}
+
 // confirm judges a node that is in a cluster. It succeeds if that is the cluster of the targets.
 func (j *Join) confirm(own *cluster.ClusterStatus, targets []target) (Joined, error) {
-	if len(own.Members) == 1 && own.Members[0].ID == own.NodeID {
-		return Joined{}, fmt.Errorf("%s is in a cluster already, as its only node; if nothing was written to it, "+
-			"restart it with --join %s", j.name(own), j.memberAddr(targets))
-	}
 	var failure error
 	for _, t := range targets {
 		if t.addr == j.Node.Addr { // It would vouch for itself, in whatever cluster it is.
