@@ -22,58 +22,67 @@ while not os.path.exists("stop"):
         pass
     time.sleep(0.01)'`
 
-// A plain Redis with three Sentinels and an application moves into the guide's cluster, and back.
+// A plain Redis with three Sentinels and an application moves into a cluster of "redoubt init", and back.
 func TestPageMigrationIntoTheGuidesCluster(t *testing.T) {
-	testenv.FullOnly(t, "TestCutOverBehindSentinel and the tests of Redis replicas")
+	testenv.FullOnly(t, "TestCutOverBehindSentinel, TestNodesThatDifferInTheirPorts and the tests of Redis replicas")
 	t.Parallel()
-	all := bootServers(t, "server1", "server2", "server3", "redis")
-	servers, operator, old := all[:3], all[0], all[3]
-	guide := guideByHand(t)
+	all := bootServers(t, "server1", "server2", "server3", "redis", "laptop")
+	servers, old, laptop := all[:3], all[3], all[4]
+	for _, m := range all {
+		m.must("sudo apt install ./redoubt_*.deb")
+	}
+	laptop.must("redoubt init 10.0.0.{1,2,3} --zones a,b,c --maxmemory 1gb --archive-url file:///mnt/archive")
+	laptop.must("for h in 10.0.0.{1,2,3}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
+	for _, m := range servers {
+		m.start("ssh --serve", "serving")
+		m.must("sudo redoubt install redoubt.node --start")
+	}
+	startRedisWithSentinels(old)
+	old.start(sentinelApplication, "^10$")
+	laptop.must("(. redoubt-cluster/env && redoubt cluster check --strict --voters 3 --patience 1m)")
+
 	page := testenv.ReadText(t, "../../docs/start/MIGRATION.md")
 	follow := func(text string) {
-		followPage(t, testenv.WriteFile(t, t.TempDir()+"/part.md", text), servers...)
+		followPrompts(t, text, map[string][]*machine{"all": servers, "laptop": {laptop}})
 	}
-	followUpTo := func(mark string) {
-		part, rest, _ := strings.Cut(page, mark)
-		follow(part)
-		page = rest
+	upTo := func(mark string) (part string) {
+		testenv.Contains(t, page, mark)
+		part, page, _ = strings.Cut(page, mark)
+		return part
 	}
 	awaitWrites := func() { old.must(`n=$(wc -l <$log); until [ $(wc -l <$log) -gt $((n+10)) ]; do sleep 0.1; done`) }
 	refused := func(flag, why string) {
-		output, ok := operator.run("redoubt import redis://:secret@10.0.0.9 " + flag)
-		t.Log(output)
+		output, ok := laptop.run("redoubt import redis://:secret@10.0.0.9 " + flag)
 		if ok || !strings.Contains(output, why) {
-			t.Fatalf("%s was not refused with %q", flag, why)
+			t.Fatalf("%s was not refused with %q:\n%s", flag, why, output)
 		}
 		awaitWrites()
 	}
-	follow(guide)
-	testenv.Contains(t, operator.must("sudo redoubt cluster config --config /etc/redoubt/redoubt.conf"), "are the same")
-	startRedisWithSentinels(old)
-	old.start(sentinelApplication, "^10$")
-
-	followUpTo("## If you have Sentinels")
+	follow(upTo("## If you have Sentinels"))
 	refused("--dry-run", "rejects the source's password")
-	followUpTo("Give each node a port")
+	follow(upTo("Give each node a port"))
 	refused("--cut-over", "The nodes take only TLS")
-	operator.must("redoubt import --stop")
+	laptop.must("redoubt import --stop")
 	const openPort = "sudo nft insert rule ip page in tcp dport 6380 accept"
 	servers[0].must(openPort)
 	servers[1].must(openPort)
-	followUpTo("## Prepare")
+	follow(upTo("## Prepare"))
 	refused("--dry-run", "cannot reach or log in to 10.0.0.3:6380")
 	servers[2].must(openPort)
-	testenv.Contains(t, operator.must("redoubt import redis://:secret@10.0.0.9 --dry-run"), "the cluster lacks the users shop")
+	testenv.Contains(t, laptop.must("redoubt import redis://:secret@10.0.0.9 --dry-run"), "the cluster lacks the users shop")
 
-	followUpTo("## Going back to Redis")
+	follow(upTo("## Move the applications"))
 	awaitWrites()
-	operator.must("redoubt cluster transfer-leader")
+	laptop.must("redoubt cluster transfer-leader")
 	awaitWrites()
 	acknowledged := strings.TrimSpace(old.must("touch stop; wait $!; tail -n 1 $log"))
-	testenv.Contains(t, operator.must("new SCARD app"), " "+acknowledged+"\n")
+	testenv.Contains(t, laptop.must("new SCARD app"), " "+acknowledged+"\n")
 	old.must("for port in 26380 26381; do redis-cli -h 10.0.0.9 -p $port SENTINEL REMOVE mymaster; done")
-	followUpTo("## Prove the migration") // Its command only shows the form of the one that a cutover prints.
-	testenv.Contains(t, operator.must("old SCARD app"), " "+acknowledged+"\n")
+	closing := upTo("## Going back to Redis") // The way back needs the plain port, so that is closed last.
+	follow(upTo("## Prove the migration"))    // Its command only shows the form of the one that a cutover prints.
+	testenv.Contains(t, laptop.must("old SCARD app"), " "+acknowledged+"\n")
+	laptop.must("new CONFIG REWRITE") // A restart would otherwise undo the settings of the way back.
+	follow(closing)
 }
 
 func startRedisWithSentinels(m *machine) {
