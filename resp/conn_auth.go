@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/features/users"
 	"github.com/redoubtdb/redoubt/resp/internal/request/batch"
 	"github.com/redoubtdb/redoubt/resp/internal/request/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -138,5 +139,5 @@ func (c *conn) queuedDenial(q *transaction.Call) acl.Denial {
 	if c.Rights == nil {
 		return acl.Denial{}
 	}
-	return c.srv.users.Denial(c.Account.User, c.Rights, q.DB, q.Spec, q.Args)
+	return users.Denial(&c.Access, q.DB, q.Spec, q.Args)
 }

@@ -29,8 +29,9 @@ func TestLastUseOfPasswords(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, bed testbed) {
 		nodes := formCluster(bed, 3)
 		n1, old, next := nodes[0], shownHash("old"), shownHash("new")
+		bed.add("w", false).start("--witness", "--join", n1.resp).awaitCluster("the witness votes", hasVoters(4))
 		n1.expect("OK", "ACL", "SETUSER", "app", "on", ">old", ">new", "+@connection")
-		n1.expectRun("acl passwords", 0, "app "+old+" none seen - app "+next+" none seen", "at n1", "at n3")
+		n1.expectRun("acl passwords", 0, "app "+old+" none seen - app "+next+" none seen", "at n1", "at w")
 		wait := "acl passwords app --unused-for 10s --until-unused " + old
 
 		c := nodes[2].logIn("app", "old")

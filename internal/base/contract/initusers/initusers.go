@@ -5,9 +5,14 @@ package initusers
 
 import "github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 
-// EventsKey names no key. A user with the selector (~config:notify-keyspace-events) may read and change that one
-// setting, as Spring Session does at its start. The selector has no commands, so it allows nothing in 1.2.0.
-const EventsKey = "config:notify-keyspace-events"
+// These name no keys. A selector such as (~config:notify-keyspace-events) allows a few harmless calls of a subcommand
+// that is otherwise for operators. The selector has no commands, so it allows nothing in 1.2.0.
+const (
+	// EventsKey allows CONFIG GET and CONFIG SET of that one setting, which Spring Session sends at its start.
+	EventsKey = "config:notify-keyspace-events"
+	// ShardsKey allows REDOUBT SHARDS STATUS and CLIENTS, which the status and the check of shards need.
+	ShardsKey = "shards:status"
+)
 
 // App is the user of applications, and AppRules lets it use all data but not operate the cluster.
 //
@@ -23,5 +28,6 @@ const (
 // write of "redoubt cluster check" deletes a key that does not exist.
 const (
 	Monitor      = "monitor"
-	MonitorRules = "resetchannels %W~" + clientuse.CheckKeyPrefix + "* +info +ping +redoubt|status +del +asking"
+	MonitorRules = "resetchannels %W~" + clientuse.CheckKeyPrefix + "* +info +ping +redoubt|status +del +asking " +
+		"(~" + ShardsKey + ")"
 )

@@ -13,7 +13,7 @@ import (
 // DryRun returns the denial that a user would get for a call in a database.
 func (r *Registry) DryRun(a *auth.Account, db int, spec *command.Spec, args [][]byte) acl.Denial {
 	user := a.Rights()
-	d := r.Denial(a.User, user, db, spec, args)
+	d := Denial(&session.Access{Account: a, Rights: user}, db, spec, args)
 	if d.Reason == acl.Allowed {
 		return r.backend.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
 	}

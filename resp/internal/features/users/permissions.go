@@ -16,7 +16,7 @@ func (r *Registry) Check(s *session.Session, spec *command.Spec, args [][]byte) 
 	if s.Rights == nil || isDiscovery(s, spec) || r.isNodeCall(s, spec, args) {
 		return ""
 	}
-	s.Denial = r.Denial(s.Account.User, s.Rights, s.Txn.Database(s.DB), spec, args)
+	s.Denial = Denial(&s.Access, s.Txn.Database(s.DB), spec, args)
 	switch s.Denial.Reason {
 	case acl.ByCommand:
 		return "NOPERM this user has no permissions to run the '" + spec.Name + "' command"

@@ -68,7 +68,9 @@ func (r *Registry) ownUse(s *session.Session, uses []auth.Use, now time.Time) []
 		return uses
 	}
 	u := auth.Use{Credential: *credential, Addr: s.Addr.String(), Open: !s.Closed(), At: now}
-	if s.Proxied() {
+	if _, isUnix := s.Addr.(*net.UnixAddr); isUnix { // Such a client has no address.
+		u.Addr = "unix-socket"
+	} else if s.Proxied() {
 		u = u.Via(u.Addr, stated)
 	}
 	return append(uses, u)

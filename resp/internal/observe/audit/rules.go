@@ -94,7 +94,7 @@ func init() {
 		`acl|dryrun acl|getuser acl|list acl|users client|list client|no-evict cluster|count-failure-reports
 		cluster|getslotmigrations cluster|replicas cluster|slaves commandlog|get commandlog|len config|get hotkeys|get
 		latency|doctor latency|graph latency|histogram latency|history latency|latest module|list pfselftest
-		redoubt|digest redoubt|status replconf slowlog|get slowlog|len sentinel sentinel|ckquorum
+		redoubt|digest redoubt|passwords redoubt|status replconf slowlog|get slowlog|len sentinel sentinel|ckquorum
 		sentinel|get-master-addr-by-name sentinel|info-cache sentinel|is-master-down-by-addr sentinel|master
 		sentinel|masters sentinel|myid sentinel|pending-scripts sentinel|replicas sentinel|sentinels
 		sentinel|slaves`: {quiet: true},
