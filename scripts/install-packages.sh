@@ -47,6 +47,7 @@ undo_defaults() {
 		case $package in
 		redis-server | haproxy | prometheus) disable "$package" ;;
 		etcd-server) disable etcd ;;
+		openssh-server) disable ssh ;;
 		chromium)
 			$as update-alternatives --remove x-www-browser /usr/bin/chromium || :
 			$as update-alternatives --remove gnome-www-browser /usr/bin/chromium || :

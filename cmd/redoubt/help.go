@@ -23,7 +23,7 @@ type group struct{ title, names string }
 var commandGroups = map[string][]group{
 	"redoubt": {
 		{"Run", "dev server proxy"},
-		{"Set up servers", "init install"},
+		{"Set up servers", "init apply rotate rebuild install"},
 		{"Manage a running cluster", "cluster top usage reset-admin"},
 		{"Move data", "import export diff backup restore revert archive feed"},
 		{"Other commands", "cert inspect version completion help"},

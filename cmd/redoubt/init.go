@@ -14,27 +14,26 @@ func initCommand() *cobra.Command {
 		Long: `Write all that a production cluster needs into one folder, and print what to type next. Run it on your own
 machine. It needs no network. Each HOST is an address that its server has, or a name for one.
 
-The folder has a file HOST.node for each server and app.proxy for the applications' machines, which "redoubt install"
-takes. The file env sets up your shell for the tools. The key of the certificate authority stays in the folder, so keep
+"redoubt apply" then makes the machines match the folder. For other ways to do that, the folder has a file HOST.node for
+each server and app.proxy for the applications' machines, which "redoubt install" takes. The file env sets up your shell
+for the tools, and prometheus.yml is for Prometheus. The key of the certificate authority stays in the folder, so keep
 that safe.
 
 It is safe to repeat and to interrupt, and never replaces a secret or a file that you have edited. It remembers hosts
-and settings in cluster.json. A changed flag changes the folder, but no server that is installed already. For a cluster
-that runs, use "redoubt cluster config set".
+and settings in cluster.json. A changed flag, --add, --retire and --renew change only the folder.
 
 The cluster begins when all hosts of the first run are there, and no later run changes that list. If you have mistyped
 one of them and the cluster has never begun, move the folder away and start again.
 
---retire takes hosts out of the folder, and prints the steps that remain: give the proxies the new list of nodes, and
-then remove those hosts with "redoubt cluster remove". A dead node may also be removed first.
+"redoubt rotate" changes a password or the authority. If you change a password in another way, put the new one into its
+file in secrets/, and run this again. By hand, the authority changes in three steps: --new-authority, --renew and
+--drop-authority. Install the files everywhere after each step.
 
-If you change a password of the cluster, put the new one into its file in secrets/, and run this again. The authority
-changes in three steps: --new-authority, --renew and --drop-authority. Install the files everywhere after each step.
 For a further shard, first copy secrets/, ca.crt and ca.key into its --dir.
 
 If the folder is lost, --from makes a new one for the running cluster. It takes a folder with copies of a server's
 /etc/redoubt and a proxy's /etc/redoubt-proxy, and includes the first step of a change of the authority.`,
-		Example: `  redoubt init 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --archive-url file:///mnt/archive
+		Example: `  redoubt init 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --proxies 10.0.0.7 --archive-url file:///mnt/archive
   redoubt init db1 db2 db3 --archive-url s3://bucket/db --archive-credentials bucket.env
   redoubt init 10.0.0.4 --add --zones d
   redoubt init 10.0.0.1 --retire
@@ -46,8 +45,9 @@ If the folder is lost, --from makes a new one for the running cluster. It takes 
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Dir, "dir", "redoubt-cluster", "the cluster's `folder`, created if necessary")
+	f.StringVar(&o.Dir, "dir", provision.DefaultDir, "the cluster's `folder`, created if necessary")
 	f.StringSliceVar(&o.Zones, "zones", nil, "comma-separated `zones` of the hosts, in their order; servers that may fail together have the same one")
+	f.StringSliceVar(&o.Proxies, "proxies", nil, "comma-separated `hosts` of all your applications' machines, on which redoubt apply keeps a proxy")
 	f.StringVar(&o.MaxMemory, "maxmemory", "", "`size` to which the data are limited, at most 40 % of a server's memory (default: 1gb)")
 	f.StringVar(&o.ArchiveURL, "archive-url", "", "`URL` of the continuous backup: s3://bucket/prefix, or file:///mnt/path for a folder that all servers share")
 	f.StringVar(&o.CredentialsFile, "archive-credentials", "", "`file` with the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=... for a bucket")

@@ -39,7 +39,8 @@ updated in the same way with and without these flags.`,
 	cmd.Flags().BoolVar(&o.Start, "start", false, "start the service, now and at every boot")
 	cmd.Flags().BoolVar(&o.Renew, "renew", false, "replace only the node's certificate")
 	cmd.Flags().BoolVar(&o.Authority, "authority", false, "replace only the authorities that the node trusts")
-	cmd.MarkFlagsMutuallyExclusive("renew", "authority")
+	cmd.Flags().StringSliceVar(&o.Take, "take", nil, "`names` of settings that an installed node takes from the file too, such as zone")
+	cmd.MarkFlagsMutuallyExclusive("renew", "authority", "take")
 	return cmd
 }
 

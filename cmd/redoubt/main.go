@@ -72,7 +72,8 @@ Messages name pages of the manual, such as docs/operate/DISASTER.md. The package
 	}
 	return withSubcommands(cmd, serverCommand(), proxyCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
 		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), feedCommand(), certCommand(), inspectCommand(),
-		diffCommand(), usageCommand(), revertCommand(), initCommand(), installCommand(), versionCommand())
+		diffCommand(), usageCommand(), revertCommand(), initCommand(), applyCommand(), rotateCommand(), rebuildCommand(),
+		installCommand(), versionCommand())
 }
 
 // taggedCommands holds the commands that are enabled by build tags.

@@ -85,14 +85,14 @@ func TestPageReadme(t *testing.T) {
 // bootServers returns machines that are ready for the first step of the getting-started guide.
 func bootServers(t *testing.T, names ...string) []*machine {
 	text, servers := testenv.ReadText(t, guidePage), bootMachines(t, names...)
-	var ports []string
+	ports := []string{"22"}
 	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(text, -1) {
 		ports = append(ports, row[1])
 	}
 	deb := buildPackage(t)
 	for _, m := range servers {
 		m.give(deb, regexp.MustCompile(`redoubt_\S+\.deb`).FindString(text))
-		// The firewall opens only the ports that the page lists.
+		// The firewall opens only that of ssh, and the ports that the page lists.
 		m.must(`sudo nft 'add table ip page; add chain ip page in { type filter hook input priority 0; }; ` +
 			`add rule ip page in iif eth0 tcp flags == syn tcp dport != { ` + strings.Join(ports, ", ") + ` } drop'`)
 		m.must("sudo mkdir -p /mnt/archive /run/homes/archive; sudo mount --bind /run/homes/archive /mnt/archive")
@@ -104,9 +104,8 @@ const guidePage = "../../docs/start/GETTING_STARTED.md"
 
 // guideByHand returns the steps that build a cluster without "redoubt init".
 func guideByHand(t *testing.T, pairs ...string) string {
-	install, _, _ := strings.Cut(testenv.ReadText(t, guidePage), "\n## 2. ")
 	_, byHand, _ := strings.Cut(adapted(t, "../../docs/operate/DEPLOYMENT.md", pairs...), "\n## Three servers by hand\n")
-	return install + byHand
+	return byHand
 }
 
 const (
@@ -128,11 +127,7 @@ func section(t *testing.T, text, from, to string) string {
 
 // rotationByHand returns the steps that change all secrets of a cluster without a folder. pairs adapt those of the CA.
 func rotationByHand(t *testing.T, pairs ...string) string {
-	passwords := adapted(t, rotationPage, "laptop$ export", "all$ export", "laptop$", "server1$",
-		"$(cat redoubt-cluster/secrets/masterauth)", "battery-staple", "$(cat redoubt-cluster/secrets/requirepass)", "correct-horse")
-	passwords = regexp.MustCompile(`(?m)^server1\$ echo .*\n`).ReplaceAllString(passwords, "")
-	return section(t, passwords, "The nodes' secret", "The proxies' password") +
-		section(t, adapted(t, byHandPage, pairs...), "Changing the CA", "Adding a node")
+	return section(t, adapted(t, byHandPage, pairs...), "The nodes' secret", "Adding a node")
 }
 
 func replacementByHand(t *testing.T) string {

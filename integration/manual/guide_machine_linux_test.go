@@ -22,7 +22,9 @@ import (
 )
 
 // A machine is what the reader of a page has: a Debian system with a network of its own, and a shell of an ordinary user
-// who may use sudo. It lives in namespaces and leaves the host unchanged. testdata/machine has its first process, and
+// who may use sudo, and ssh to the other machines.
+//
+// It lives in namespaces and leaves the host unchanged. testdata/machine has its first process, and
 // the stand-ins for the few programs that cannot run in it.
 type machine struct {
 	t    *testing.T
@@ -35,7 +37,7 @@ type machine struct {
 }
 
 // commandTimeout is longer than the patience of any command of a page.
-const commandTimeout = 2 * time.Minute
+const commandTimeout = 5 * time.Minute
 
 // bootMachines returns machines that have the addresses 10.0.0.1, 10.0.0.2 and so on, and reach only each other.
 func bootMachines(t *testing.T, names ...string) []*machine {
@@ -43,7 +45,7 @@ func bootMachines(t *testing.T, names ...string) []*machine {
 	if os.Getuid() != 0 {
 		testenv.Skipf(t, "needs root")
 	}
-	for _, program := range []string{"sudo", "dpkg-deb", "ip", "nft", "nsenter", "setpriv", "/usr/bin/python3"} {
+	for _, program := range []string{"sudo", "dpkg-deb", "ip", "nft", "nsenter", "setpriv", "/usr/bin/python3", "/usr/sbin/sshd", "ssh"} {
 		if _, err := exec.LookPath(program); err != nil {
 			testenv.Skipf(t, "%v", err)
 		}

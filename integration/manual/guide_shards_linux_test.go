@@ -33,7 +33,6 @@ func bootTwoShards(t *testing.T) (first []*machine, spare *machine, second []*ma
 	}
 	for _, m := range both {
 		m.must(`printf 'http-port 8379\nhttp-bind auto\n' | sudo tee -a /etc/redoubt/redoubt.conf`)
-		m.start("ssh --serve", "serving")
 	}
 	followText(t, start, both...)
 	first[0].must(countInBothShards + " && redoubt cluster add-shard 10.0.0.5 && redoubt cluster rebalance")

@@ -1,37 +1,10 @@
 package manual
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// fleet has the machines of the getting-started guide.
-type fleet struct {
-	servers       []*machine
-	spare, laptop *machine
-}
-
-func bootFleet(t *testing.T, shell string) fleet {
-	all := bootServers(t, "server1", "server2", "server3", "server4", "laptop")
-	for _, m := range all[3:] {
-		m.must("sudo apt install ./redoubt_*.deb")
-	}
-	all[4].logIn(shell)
-	return fleet{all[:3], all[3], all[4]}
-}
-
-// follow is followText for a page on which "all" means only the three servers.
-func (f fleet) follow(text string) {
-	f.laptop.t.Helper()
-	byPrompt := map[string][]*machine{"all": f.servers}
-	for _, m := range append(slices.Clip(f.servers), f.spare, f.laptop) {
-		byPrompt[m.name] = []*machine{m}
-	}
-	followPrompts(f.laptop.t, text, byPrompt)
-}
 
 func followPrompts(t *testing.T, text string, byPrompt map[string][]*machine) {
 	t.Helper()
@@ -49,54 +22,45 @@ func followPrompts(t *testing.T, text string, byPrompt map[string][]*machine) {
 	}
 }
 
-// The guide's cluster then renews its certificates, and gets its fourth node after its secrets have changed.
+// The guide's cluster then gets its fourth node after its secrets have changed.
 func TestPageGettingStarted(t *testing.T) {
-	testenv.FullOnly(t, "TestInitWithHostNames; it waits for a restart")
+	testenv.FullOnly(t, "TestApplyWithHostNames; it waits for a restart")
 	inEachShell(t, followGettingStarted)
 }
 
 func followGettingStarted(t *testing.T, shell string) {
-	f := bootFleet(t, shell)
-	guide := testenv.ReadText(t, guidePage)
-	f.follow(guide)
-	f.checkAccess()
-	f.checkRenewal(guide)
+	s := bootBareSite(t, shell)
+	s.follow(testenv.ReadText(t, guidePage))
+	f := fleet{s.servers[:3], s.servers[3], s.laptop}
+	f.checkAccess(s.app)
+	f.spare.must("sudo apt install ./redoubt_*.deb")
 	f.checkOutdatedSecrets()
 	f.checkOutdatedSettings()
 	f.laptop.must("redoubt cluster acl setuser reports on +get") // The fourth node's file does not have this user.
-	f.follow(section(t, testenv.ReadText(t, operatingPage), "Adding a node", "Replacing a node"))
+	f.spare.must("sudo rm -r /etc/redoubt/{tls,installed}")
+	s.followSection(operatingPage, "Adding a node", "Replacing a node")
 	f.laptop.must("redoubt cluster transfer-leader 10.0.0.4")
-	testenv.Contains(t, f.servers[1].must("REDISCLI_AUTH=new-requirepass redis-cli SET greeting fourth GET"), "nothing was lost")
+	testenv.Contains(t, s.app.must("redis-cli --user app SET greeting fourth GET"), "nothing was lost")
 }
 
-func (f fleet) checkAccess() {
+// fleet has the machines of a site that "redoubt install" is tried on.
+type fleet struct {
+	servers       []*machine
+	spare, laptop *machine
+}
+
+func (f fleet) checkAccess(app *machine) {
 	t := f.laptop.t
 	const lax = `sudo find /etc/$u -type f \( ! -perm 600 ! \( -name 'redoubt.conf*' -perm 660 -group $u \) -o ! -user $u \)`
-	if files := f.servers[1].must("for u in redoubt redoubt-proxy; do " + lax + "; done"); files != "" {
+	if files := f.servers[1].must("u=redoubt; "+lax) + app.must("u=redoubt-proxy; "+lax); files != "" {
 		t.Errorf("these files have another owner or mode:\n%s", files)
 	}
+	testenv.Contains(t, app.must("redis-cli --user app CONFIG GET masterauth"), "NOPERM")
 	const asProxy = "REDISCLI_AUTH=$(cat redoubt-cluster/secrets/proxy-password) cli --user proxy -h 10.0.0.1 GET greeting"
 	testenv.Contains(t, f.laptop.must(asProxy), "NOPERM")
 	const metrics = `curl -sS -o /dev/null -w '%{http_code}' --cacert $REDOUBT_CACERT https://10.0.0.1:8379/metrics`
 	testenv.Contains(t, f.laptop.must(metrics), "401")
-	testenv.Contains(t, f.laptop.must(metrics+" -u default:$REDISCLI_AUTH"), "200")
-}
-
-func (f fleet) checkRenewal(guide string) {
-	const unchanged = "sudo cat /run/redoubt.pid /etc/redoubt/{redoubt.conf,tls/node.key}"
-	f.servers[0].must("echo '# edited' | sudo tee -a /etc/redoubt/redoubt.conf; " + unchanged + " >before")
-	_, start, _ := strings.Cut(guide, "\n## 2. ")
-	start, _, _ = strings.Cut(start, "Clients see the leader")
-	old := f.laptop.must("cat redoubt-cluster/tls/*.crt")
-	f.follow(strings.NewReplacer("redoubt init", "redoubt init --renew", "redoubt install", "redoubt install --renew").Replace(start))
-	for _, host := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
-		renewed := f.laptop.must("cat redoubt-cluster/tls/" + host + ".crt")
-		if strings.Contains(old, renewed) {
-			f.laptop.t.Errorf("%s has no new certificate", host)
-		}
-		f.laptop.await(`/usr/bin/python3 -c 'import ssl; print(ssl.get_server_certificate(("`+host+`", 6379)))'`, renewed)
-	}
-	f.servers[0].must(unchanged + " | cmp - before")
+	testenv.Contains(t, f.laptop.must(metrics+" -u monitor:$(cat redoubt-cluster/secrets/monitor-password)"), "200")
 }
 
 // installAndUndo puts the package's settings back, so that the next installation counts as the first.
@@ -135,54 +99,43 @@ func (f fleet) checkOutdatedSettings() {
 	f.laptop.must("redoubt cluster config set maxmemory-evict-keys '' follower-writes refuse")
 }
 
-// This follows the lines that "redoubt init" prints.
-func TestInitWithHostNames(t *testing.T) { inEachShell(t, followInit) }
-
-func followInit(t *testing.T, shell string) {
+// This follows the line that "redoubt init" prints. The first server is the operator's machine, and has a proxy too.
+func TestApplyWithHostNames(t *testing.T) {
+	t.Parallel()
 	servers := bootServers(t, "server1", "server2", "server3")
 	first := servers[0]
-	first.logIn(shell)
 	for _, m := range servers {
-		m.must("sudo apt install ./redoubt_*.deb && for i in 1 2 3; do echo 10.0.0.$i db$i; done | sudo tee -a /etc/hosts")
+		m.must("for i in 1 2 3; do echo 10.0.0.$i db$i; done | sudo tee -a /etc/hosts")
 	}
-	first.must("for i in 1 2 3; do sudo ln -s 10.0.0.$i /run/homes/db$i; done") // The stand-in for scp resolves no names.
-	var typed []string
-	for line := range strings.Lines(first.must("redoubt init db1 db2 db3 --zones a,b,c --archive-url file:///mnt/archive")) {
-		if strings.HasPrefix(line, "  ") {
-			typed = append(typed, line)
-		}
-	}
-	if len(typed) != 3 {
-		t.Fatalf("the next steps are %q", typed)
-	}
-	first.must(typed[0])
-	for _, m := range servers {
-		m.must(typed[1])
-	}
-	testenv.Contains(t, first.must(typed[2]), " 0 warnings")
+	first.must("sudo apt install ./redoubt_*.deb")
+	printed := first.must("redoubt init db1 db2 db3 --zones a,b,c --proxies db1 --archive-url file:///mnt/archive")
+	testenv.Contains(t, printed, "\n  redoubt apply\n")
+	testenv.Contains(t, first.must("! redoubt apply"), "db2: it lacks Redoubt", "nothing was changed")
+	testenv.Contains(t, first.must(applyPackage), " 0 warnings")
+	testenv.Contains(t, first.must(applyPackage), "the machines match the folder; nothing was changed")
+	testenv.Contains(t, first.must(`REDISCLI_AUTH=$(cat redoubt-cluster/secrets/app-password) redis-cli --user app SET a b`), "OK")
+	servers[1].checkNoSecretLiesAbout()
+	first.must(". redoubt-cluster/env")
 
 	const again = "sudo redoubt install redoubt-cluster/db1.node --start"
 	first.must("redoubt cluster config set slowlog-max-len 256 --rewrite")
 	testenv.Contains(t, first.must(again), "kept /etc/redoubt/redoubt.conf", "\nnothing was changed\n")
-	testenv.Contains(t, first.must("! sudo redoubt cluster status"), "--config /etc/redoubt/redoubt.conf")
+	testenv.Contains(t, servers[1].must("! sudo redoubt cluster status"), "--config /etc/redoubt/redoubt.conf")
 	testenv.Contains(t, first.must("sudo rm /etc/redoubt/redoubt.conf && ! "+again), "stop that node first")
 }
 
 // Two servers wait for a third whose address was mistyped.
 func TestPageMistypedHost(t *testing.T) {
 	testenv.FullOnly(t, "TestCorrectedRunKeepsTheFounders of package provision")
-	inEachShell(t, func(t *testing.T, shell string) {
-		f := bootFleet(t, shell)
-		install, start, _ := strings.Cut(testenv.ReadText(t, guidePage), "\n## 2. ")
-		start, _, _ = strings.Cut(start, "Clients see the leader")
-		f.follow(install)
-		f.laptop.must("redoubt init 10.0.0.{1,2,33} && for h in 10.0.0.{1,2}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
-		for _, m := range f.servers[:2] {
-			m.must("sudo redoubt install redoubt.node --start")
-		}
-		testenv.Contains(t, f.laptop.must("! redoubt init 10.0.0.{1,2,3}"), "start again")
-		steps := section(t, testenv.ReadText(t, machinesPage), "If a first host was mistyped", "")
-		followPrompts(t, steps, map[string][]*machine{"old": f.servers[:2], "laptop": {f.laptop}})
-		f.follow(start)
-	})
+	t.Parallel()
+	s := bootBareSite(t, "bash")
+	s.laptop.must("redoubt init 10.0.0.{1,2,33} && for h in 10.0.0.{1,2}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
+	testenv.Contains(t, s.laptop.must("! "+applyPackage), "10.0.0.33 is out of reach", "nothing was changed")
+	s.byPrompt["old"] = s.servers[:2]
+	for _, m := range s.byPrompt["old"] {
+		m.must("! test -e /usr/bin/redoubt && sudo apt install ./redoubt_*.deb && sudo redoubt install redoubt.node --start")
+	}
+	testenv.Contains(t, s.laptop.must("! redoubt init 10.0.0.{1,2,3}"), "start again")
+	s.followSection(machinesPage, "If a first host was mistyped", "")
+	s.begin()
 }

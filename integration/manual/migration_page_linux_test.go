@@ -34,7 +34,6 @@ func TestPageMigrationIntoTheGuidesCluster(t *testing.T) {
 	laptop.must("redoubt init 10.0.0.{1,2,3} --zones a,b,c --maxmemory 1gb --archive-url file:///mnt/archive")
 	laptop.must("for h in 10.0.0.{1,2,3}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
 	for _, m := range servers {
-		m.start("ssh --serve", "serving")
 		m.must("sudo redoubt install redoubt.node --start")
 	}
 	startRedisWithSentinels(old)

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,28 +21,42 @@ type site struct {
 	byPrompt    map[string][]*machine
 }
 
-// withSite runs a test once for each shell of the laptop.
+const applyPackage = "redoubt apply --yes --package redoubt_*.deb"
+
 func withSite(t *testing.T, test func(*testing.T, *site)) {
-	testenv.FullOnly(t, "the tests of package provision, and TestInitWithHostNames; it waits for restarts")
-	inEachShell(t, func(t *testing.T, shell string) { test(t, bootSite(t, shell)) })
+	testenv.FullOnly(t, "the tests of package provision, and TestApplyWithHostNames; it waits for restarts")
+	t.Parallel()
+	s := bootBareSite(t, "bash")
+	s.begin()
+	test(t, s)
 }
 
-func bootSite(t *testing.T, shell string) *site {
+// bootBareSite returns a site on which only the laptop has Redoubt.
+func bootBareSite(t *testing.T, shell string) *site {
 	all := bootServers(t, "server1", "server2", "server3", "server4", "server5", "server6", "app", "laptop")
 	s := &site{t: t, servers: all[:6], app: all[6], laptop: all[7], byPrompt: map[string][]*machine{"all": all[:3]}}
 	for _, m := range all {
 		s.byPrompt[m.name] = []*machine{m}
-		m.must("sudo apt install ./redoubt_*.deb")
-		m.start("ssh --serve", "serving")
 	}
+	s.laptop.must("sudo apt install ./redoubt_*.deb")
 	s.laptop.logIn(shell)
-	start, _, _ := strings.Cut(section(t, testenv.ReadText(t, guidePage), "2. Start the cluster", ""), "Clients see the leader")
-	s.follow(start)
-	s.laptop.must("scp redoubt-cluster/{app.proxy,secrets/requirepass} 10.0.0.7:")
-	s.app.must("sudo redoubt install app.proxy --start && export REDISCLI_AUTH=$(cat requirepass)")
-	testenv.Contains(t, s.app.must("redis-cli SET greeting hello"), "OK")
-	testenv.Contains(t, s.app.must("curl -sS http://127.0.0.1:9122/metrics"), "redoubt_proxy_")
 	return s
+}
+
+// begin starts the guide's cluster, and gives it a key.
+func (s *site) begin() {
+	s.t.Helper()
+	start, _, _ := strings.Cut(section(s.t, testenv.ReadText(s.t, guidePage), "2. Start the cluster", ""), "Clients see the leader")
+	s.follow(start)
+	s.laptop.must(". redoubt-cluster/env")
+	s.givePassword()
+	testenv.Contains(s.t, s.app.must("redis-cli --user app SET greeting hello"), "OK")
+	testenv.Contains(s.t, s.app.must("curl -sS http://127.0.0.1:9122/metrics"), "redoubt_proxy_")
+}
+
+func (s *site) givePassword() {
+	s.laptop.must("scp redoubt-cluster/secrets/app-password 10.0.0.7:")
+	s.app.must("export REDISCLI_AUTH=$(cat app-password) && rm app-password")
 }
 
 func (s *site) follow(text string) {
@@ -60,7 +73,7 @@ func (s *site) followSection(page, from, to string) {
 func (s *site) checkApplication() {
 	s.t.Helper()
 	s.app.must("sudo sh -c 'rm -rf /var/lib/redoubt-proxy/*' && sudo systemctl restart redoubt-proxy")
-	testenv.Contains(s.t, s.app.must("redis-cli SET greeting hello GET"), `"hello"`)
+	testenv.Contains(s.t, s.app.must("redis-cli --user app SET greeting hello GET"), `"hello"`)
 }
 
 // runAdvice runs the command of an output that begins with the given words.
@@ -73,8 +86,11 @@ func (m *machine) runAdvice(output, words string) {
 func TestPageReplaceAllMachines(t *testing.T) { withSite(t, testPageReplaceAllMachines) }
 
 func testPageReplaceAllMachines(t *testing.T, s *site) {
-	s.byPrompt["old"], s.byPrompt["new"] = s.servers[:3], s.servers[3:]
+	check := s.writeMeanwhile()
 	s.followSection(machinesPage, "Replacing all machines", "Shrinking from five nodes to three")
+	check()
+	s.servers[0].must("test ! -e /run/redoubt.pid && sudo test -e /var/lib/redoubt/identity")
+	s.checkNothingIsLeft()
 	s.checkApplication()
 
 	// The first of the new nodes used to name only the old ones.
@@ -85,11 +101,9 @@ func testPageReplaceAllMachines(t *testing.T, s *site) {
 func TestPageShrink(t *testing.T) { withSite(t, testPageShrink) }
 
 func testPageShrink(t *testing.T, s *site) {
-	s.byPrompt["old"] = s.servers[3:5]
-	s.laptop.must("redoubt init 10.0.0.{4,5} --add --zones d,e && for h in 10.0.0.{4,5}; do scp redoubt-cluster/$h.node ${h}:redoubt.node; done")
-	s.follow("```\nold$ sudo redoubt install redoubt.node --start\n…\n```")
-	s.laptop.must("redoubt cluster check --strict --voters 5 --patience 1m && redoubt cluster transfer-leader 10.0.0.4")
-	s.followSection(machinesPage, "Shrinking from five nodes to three", "If the folder is lost")
+	s.laptop.must("redoubt init 10.0.0.{4,5} --add --zones d,e && " + applyPackage)
+	s.laptop.must("redoubt cluster check --strict --voters 5 && redoubt cluster transfer-leader 10.0.0.4")
+	s.followSection(machinesPage, "Shrinking from five nodes to three", "After the loss of all nodes")
 	s.checkApplication()
 }
 
@@ -102,16 +116,16 @@ func testPageLostFolder(t *testing.T, s *site) {
 	s.followSection(rotationPage, "The CA", "")
 	// The proxy has not restarted, and must trust the new CA for its next connections.
 	s.laptop.must("redoubt cluster roll --restart-command 'ssh {host} sudo systemctl restart redoubt'")
-	testenv.Contains(t, s.app.must("redis-cli SET greeting hello GET"), `"hello"`)
+	testenv.Contains(t, s.app.must("redis-cli --user app SET greeting hello GET"), `"hello"`)
 
-	s.followSection(rotationPage, "The nodes' secret", "")
-	s.app.must("export REDISCLI_AUTH=new-horse")
-	testenv.Contains(t, s.laptop.must("redoubt cluster check --production --patience 1m"), " 1 warning,", "easy to guess")
+	s.follow(strings.NewReplacer("rotate app", "rotate app --unused-for 2s", "rotate admin", "rotate admin --unused-for 2s",
+		"rotate proxy", "rotate proxy --unused-for 2s").Replace(testenv.ReadText(t, rotationPage)))
+	s.givePassword()
+	testenv.Contains(t, s.laptop.must("redoubt cluster check --production --patience 1m"), " 0 warnings")
 	s.checkApplication()
 
-	s.followSection(operatingPage, "Adding a node", "Replacing a node")
 	s.servers[2].must("sudo ip link set eth0 down")
-	s.byPrompt["all"] = slices.Concat(s.servers[:2], s.servers[3:4])
+	testenv.Contains(t, s.laptop.must("! redoubt apply --yes"), "10.0.0.3 is out of reach", "nothing was changed")
 	s.followSection(operatingPage, "Replacing a node", "Changing addresses")
 	s.laptop.must("redoubt cluster check --strict --voters 3 --patience 1m")
 	s.checkApplication()

@@ -105,23 +105,13 @@ func TestStepsOfInitInEachShell(t *testing.T) {
 	inEachShell(t, func(t *testing.T, shell string) {
 		const folder = "=it's #1!*"
 		dir := t.TempDir()
-		for _, c := range []struct{ args, want string }{
-			{"db1 db2 db3", "<scp><" + folder + "/db3.node><db3:redoubt.node>"},
-			{"fd00::4 --add", "<scp><" + folder + "/fd00::4.node><[fd00::4]:redoubt.node>"},
-			{"--maxmemory 2gb", "<config><set><maxmemory><2gb>"},
-			{"fd00::4 --retire", "<redoubt><cluster><remove><fd00::4>"},
-			{"--new-authority", "<scp><" + folder + "/db1.node><db1:redoubt.node>"},
-			{"db2 --renew", "<scp><" + folder + "/db2.node><db2:redoubt.node>"},
-		} {
-			run := exec.Command(testcluster.Binary(t), append([]string{"init", "--dir", folder}, strings.Fields(c.args)...)...)
-			run.Dir = dir
-			printed, err := run.Output()
-			testenv.Must(t, err)
-			steps := strings.Join(regexp.MustCompile(`(?m)^  .*$`).FindAllString(string(printed), -1), "\n")
-			words := wordsIn(t, shell, dir, steps)
-			if !strings.Contains(words, c.want) || !regexp.MustCompile(`\A(<.*>\n)+\z`).MatchString(words) {
-				t.Errorf("the steps\n%s\nbecome\n%s", steps, words)
-			}
+		run := exec.Command(testcluster.Binary(t), "init", "--dir", folder, "db1", "db2", "db3")
+		run.Dir = dir
+		printed, err := run.Output()
+		testenv.Must(t, err)
+		steps := strings.Join(regexp.MustCompile(`(?m)^  .*$`).FindAllString(string(printed), -1), "\n")
+		if words := wordsIn(t, shell, dir, steps); words != "<redoubt><apply><--dir><"+folder+">\n" {
+			t.Errorf("the steps\n%s\nbecome\n%s", steps, words)
 		}
 	})
 }

@@ -103,7 +103,9 @@ func newBareTutorial(t *testing.T) tutorial {
 func TestJoinedNodeRebootsBesideADeadOne(t *testing.T) {
 	t.Parallel()
 	all := bootMachines(t, "first", "second", "third")
-	start := func(m *machine) { m.start("./redoubt server --config redis.conf --raft-profile wan", "ready to accept") }
+	start := func(m *machine) {
+		m.start("./redoubt server --config redis.conf --raft-profile wan", "ready to accept")
+	}
 	for i, m := range all {
 		m.give(testcluster.Binary(t), "redoubt")
 		lines := fmt.Sprintf("bind 127.0.0.1 10.0.0.%d\nrequirepass secret\nmasterauth secret\nfollower-writes forward", i+1)

@@ -101,7 +101,7 @@ const partOverheadBytes = 128
 func (p *part) bytes() int { return p.fullCap + cap(p.records) + partOverheadBytes }
 
 // makeRoom lets p.records take n more bytes. A part may have many megabytes, and growing one buffer to that size would
-// copy each record several times. So a large buffer is left as it is, and the part goes on in another one from the pool.
+// copy each record several times. So a large buffer is left as it is, and the part goes on in another from the pool.
 func (p *part) makeRoom(n int) {
 	if size := cap(p.records); size > bufpool.KeepBytes && len(p.records)+n > size {
 		p.full = append(p.full, p.records)

@@ -12,6 +12,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/nodestate"
 )
 
+// WhyUnhealthy is unhealthyReason for some members of a cluster.
+func WhyUnhealthy(st cluster.ClusterStatus, members []cluster.MemberStatus) string {
+	st.Members = members
+	return unhealthyReason(&st)
+}
+
 // unhealthyReason returns why it is unsafe to take a node down, or "" if it is safe. It names all nodes concerned, and
 // those last that only miss a leader. Mixed versions are expected during an upgrade and do not count.
 func unhealthyReason(st *cluster.ClusterStatus) string {

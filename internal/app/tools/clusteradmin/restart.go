@@ -30,6 +30,9 @@ func (r *Restart) goesByAddress() bool {
 
 func (r *roller) restartNode(ctx context.Context, m cluster.MemberStatus) error {
 	name := NodeName(r.shard, m.ID)
+	if r.RestartNode != nil {
+		return r.RestartNode(ctx, m)
+	}
 	if r.Command == "" {
 		r.UI.Printf("restart %s now (%s); waiting for it", name, m.RespAddr)
 		return nil

@@ -33,7 +33,7 @@ func (r *Restart) reviewAll(ctx context.Context, rollers []*roller) error {
 	var problems objections
 	for _, s := range rollers {
 		for _, m := range s.last.Members {
-			if !slices.Contains(r.Done, NodeName(s.shard, m.ID)) {
+			if !s.skips(m) {
 				s.review(ctx, m, &problems)
 			}
 		}

@@ -24,6 +24,9 @@ type Restart struct {
 	AllowPause bool          // proceed even if a restart costs the quorum
 	OnlyShard  string        // a name for shardadmin.Find, or ""
 	Done       []string      // results of NodeName; Run skips these nodes and adds those that it restarts
+	// RestartNode takes the place of Command. Only, if it is set, chooses the nodes to restart.
+	RestartNode func(context.Context, cluster.MemberStatus) error
+	Only        func(cluster.MemberStatus) bool
 	// IgnoreConfigErrors restarts even a node that finds its own configuration invalid.
 	IgnoreConfigErrors bool
 	// LoseUnsavedSettings restarts even a node whose changes at run time are not in its file.
@@ -53,7 +56,7 @@ func (r *Restart) Run(ctx context.Context, a *clusterclient.Admin) error {
 	for _, shard := range rollers {
 		for _, id := range rollOrder(shard.last) {
 			name := NodeName(shard.shard, id)
-			if slices.Contains(r.Done, name) {
+			if m, _ := shard.last.Member(id); shard.skips(m) {
 				continue
 			}
 			if err := shard.rollNode(ctx, id); err != nil {
@@ -63,6 +66,10 @@ func (r *Restart) Run(ctx context.Context, a *clusterclient.Admin) error {
 		}
 	}
 	return nil
+}
+
+func (r *roller) skips(m cluster.MemberStatus) bool {
+	return slices.Contains(r.Done, NodeName(r.shard, m.ID)) || r.Only != nil && !r.Only(m)
 }
 
 // rollers returns a roller for each shard that is to be restarted.
@@ -149,7 +156,7 @@ func (r *roller) outlastElection(ctx context.Context) {
 }
 
 func (r *Restart) resumeHint() string {
-	if len(r.Done) == 0 {
+	if len(r.Done) == 0 || r.Only != nil {
 		return "; once the node is healthy, run the same command again"
 	}
 	return "; once the node is healthy, run the same command again with --skip " + terminal.ShellQuote(strings.Join(r.Done, ","))

@@ -17,38 +17,23 @@ func printedBy(t *testing.T, f folder, o Init) string {
 	return out.String()
 }
 
-func TestStepsAfterRetire(t *testing.T) {
-	f := newFolder(t)
-	testenv.Must(t, runInit(f, Init{Hosts: []string{"db4", "db5"}, Add: true}))
-	out := printedBy(t, f, Init{Hosts: []string{"db1", "db2"}, Retire: true})
-	rest, found := out, false
-	for _, step := range []string{
-		"install app.proxy", "for h in db1 db2; do redoubt cluster remove $h", "systemctl disable --now redoubt",
-		"for h in db3 db4 db5; do scp", "install redoubt.node &&", "cluster roll", "--production --voters 3",
-	} {
-		if _, rest, found = strings.Cut(rest, step); !found {
-			t.Fatalf("%q is missing or too early:\n%s", step, out)
-		}
-	}
-}
-
-func TestNewLimitNeedsConfigSet(t *testing.T) {
-	const advice = "redoubt cluster config set maxmemory 500mb"
+func TestOnlyAChangedFlagIsLeftForApply(t *testing.T) {
 	f := folder(t.TempDir())
 	for i, c := range []struct {
-		o                 Init
-		advises, installs bool
+		o       Init
+		changed string
 	}{
-		{Init{Hosts: founders, MaxMemory: "2gb"}, false, true},
-		{Init{Hosts: founders, MaxMemory: "2gb"}, false, true},
-		{Init{Hosts: founders, MaxMemory: "500mb"}, true, true},
-		{Init{MaxMemory: "500mb"}, true, false},
-		{Init{}, false, true},
+		{Init{Hosts: founders, MaxMemory: "2gb", Zones: []string{"a", "b", "c"}}, ""},
+		{Init{Hosts: founders, MaxMemory: "2gb", Zones: []string{"a", "b", "c"}}, ""},
+		{Init{Hosts: []string{"db4"}, Add: true, Zones: []string{"d"}}, ""},
+		{Init{MaxMemory: "500mb"}, "maxmemory"},
+		{Init{Hosts: []string{"db4"}, Zones: []string{"e"}, ArchiveURL: "file:///mnt/a"}, "maxmemory zone archive-url"},
 	} {
 		out := printedBy(t, f, c.o)
-		if strings.Contains(out, "config set") != c.advises || strings.Contains(out, advice) != c.advises ||
-			strings.Contains(out, "sudo redoubt install") != c.installs {
-			t.Errorf("case %d:\n%s", i, out)
+		p, err := f.readPlan()
+		testenv.Must(t, err)
+		if strings.Join(p.Changed, " ") != c.changed || strings.Contains(out, "config set") != (c.changed == "maxmemory") {
+			t.Errorf("case %d has changed %v:\n%s", i, p.Changed, out)
 		}
 	}
 }

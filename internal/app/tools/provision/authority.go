@@ -90,19 +90,21 @@ func dropAuthority(f folder, p *plan) error {
 
 // vouchesFor reports whether one of the authorities has signed a certificate, even if that has expired since.
 func vouchesFor(authorities, cert string) bool {
-	parse := func(text string) *x509.Certificate {
-		block, _ := pem.Decode([]byte(text))
-		if block == nil {
-			return nil
-		}
-		c, _ := x509.ParseCertificate(block.Bytes) // A damaged certificate vouches for nothing.
-		return c
-	}
-	leaf := parse(cert)
+	leaf := parseCertificate(cert)
 	return leaf != nil && slices.ContainsFunc(certificates(authorities), func(text string) bool {
-		authority := parse(text)
+		authority := parseCertificate(text)
 		return authority != nil && leaf.CheckSignatureFrom(authority) == nil
 	})
+}
+
+// parseCertificate returns the first certificate of a PEM file, or nil if that is missing or damaged.
+func parseCertificate(text string) *x509.Certificate {
+	block, _ := pem.Decode([]byte(text))
+	if block == nil {
+		return nil
+	}
+	c, _ := x509.ParseCertificate(block.Bytes)
+	return c
 }
 
 // trustNode replaces a server's authorities, provided that it would still accept itself and the nodes that answer.

@@ -127,3 +127,18 @@ func (in *installation) write(name, text string) error {
 	}
 	return nil
 }
+
+// proxyChanges knows a proxy of the bundle's cluster by its password or by an authority.
+func (in *installation) proxyChanges() (bundle, error) {
+	sameCluster := in.hasOrHad(proxyPass) || in.hasOrHad(proxyCA) || shareAuthority(in.present[proxyCA], in.wanted[proxyCA])
+	changes, err := in.planChanges(sameCluster)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range []string{proxyCA, proxyPass} {
+		if in.isNews(name) {
+			changes[name] = in.wanted[name]
+		}
+	}
+	return changes, nil
+}

@@ -7,8 +7,9 @@
 //	secrets/                 passwords and credentials     │
 //	tls/HOST.crt, HOST.key   each node's certificate       ┘
 //	HOST.node, app.proxy     bundles, which Install takes  ┐ derived from the
-//	env                      the tools' environment        ┘ sources in every run
+//	env                      the tools' environment        │ sources in
+//	prometheus.yml           a configuration of Prometheus ┘ every run
 //
 // Both commands write each file atomically, and in an order that lets a second run finish an interrupted one. The
-// command line calls them from one goroutine.
+// command line calls them from one goroutine. Package rollout runs Install over SSH, and sees the folder as a Folder.
 package provision

@@ -21,19 +21,28 @@ type folder string
 
 // The files of the folder.
 const (
-	planFile      = "cluster.json"
-	caCert        = "ca.crt"
-	formerCA      = "former-ca.crt"
-	caKey         = "ca.key"
-	clientSecret  = "secrets/requirepass"
-	nodeSecret    = "secrets/masterauth"
-	proxySecret   = "secrets/proxy-password"
-	archiveSecret = "secrets/archive.env"
-	proxyFile     = "app.proxy"
-	envFile       = "env"
+	planFile       = "cluster.json"
+	caCert         = "ca.crt"
+	formerCA       = "former-ca.crt"
+	caKey          = "ca.key"
+	clientSecret   = "secrets/requirepass"
+	nodeSecret     = "secrets/masterauth"
+	proxySecret    = "secrets/proxy-password"
+	appSecret      = "secrets/app-password"
+	monitorSecret  = "secrets/monitor-password"
+	archiveSecret  = "secrets/archive.env"
+	prometheusFile = "prometheus.yml"
+	proxyFile      = "app.proxy"
+	envFile        = "env"
 )
 
-var passwordFiles = []string{clientSecret, nodeSecret, proxySecret}
+var (
+	// passwordFiles are created in this order. The administrator's password shows that the optional ones were made.
+	passwordFiles = []string{appSecret, monitorSecret, clientSecret, nodeSecret, proxySecret}
+	optionalFiles = []string{appSecret, monitorSecret, archiveSecret}
+)
+
+var errEdited = errors.New("was edited and stays as it is")
 
 // sources has the files that all bundles draw on, by name and without their final line breaks.
 type sources map[string]string
@@ -101,7 +110,7 @@ func (f folder) derive(name, text string) error {
 	case strings.HasPrefix(tidy(seal), sealOf(withChoice(text))): // So does an edited file of a node of 1.2.0.
 		return nil
 	}
-	return fmt.Errorf("%s is out of date, but was edited and stays as it is; move it away, and run this again", f.path(name))
+	return fmt.Errorf("%s is out of date, but %w; move it away, and run this again", f.path(name), errEdited)
 }
 
 // removeSecretsOf removes the bundles and keys of hosts. Their certificates stay, as a record of what was signed.
@@ -132,13 +141,20 @@ func (f folder) readPlan() (*plan, error) {
 	return p, nil
 }
 
-func (f folder) readSources() (sources, error) {
-	names := append([]string{caCert}, passwordFiles...)
-	if !f.lacks(archiveSecret) {
-		names = append(names, archiveSecret)
+func (f folder) writePlan(p *plan) error {
+	data, err := json.MarshalIndent(p, "", "  ")
+	if err != nil {
+		return err
 	}
+	return f.write(planFile, string(data)+"\n")
+}
+
+func (f folder) readSources() (sources, error) {
 	s := make(sources)
-	for _, name := range names {
+	for _, name := range append([]string{caCert, archiveSecret}, passwordFiles...) {
+		if slices.Contains(optionalFiles, name) && f.lacks(name) {
+			continue
+		}
 		read := readTidy
 		if slices.Contains(passwordFiles, name) {
 			read = readLimited

@@ -3,7 +3,6 @@ package provision
 import (
 	"crypto/rand"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,6 +19,7 @@ import (
 type Init struct {
 	Dir                   string
 	Hosts, Zones          []string
+	Proxies               []string // replaces the folder's list, unless it is nil
 	MaxMemory, ArchiveURL string
 	CredentialsFile       string
 	// Add admits hosts that the folder does not know. Renew signs new certificates for Hosts, or else for all.
@@ -86,7 +86,7 @@ func (o *Init) Run(ui *terminal.UI) error {
 	for _, text := range p.warnings() {
 		ui.Warnf("%s", text)
 	}
-	o.printNextSteps(ui, p, former.MaxMemory)
+	o.printNextSteps(ui, p)
 	o.warnOfEarlierMistakes(ui, former, p)
 	if o.From != "" && adopted[proxySecret] == "" {
 		return o.warnOfNewProxyPassword(ui, f)
@@ -158,22 +158,25 @@ func (o *Init) writeSources(f folder, p *plan, adopted sources, credentials stri
 			return fmt.Errorf("%s has other credentials; delete it if you mean to replace them", f.path(archiveSecret))
 		}
 	}
-	data, err := json.MarshalIndent(p, "", "  ")
-	if err != nil {
-		return err
-	}
-	return f.write(planFile, string(data)+"\n")
+	return f.writePlan(p)
 }
 
 func (o *Init) createSecrets(f folder) error {
+	// Secrets that were copied or adopted are those of a cluster that runs, and that would not know new users.
+	hasCluster := !f.lacks(clientSecret)
 	for _, name := range passwordFiles {
-		if _, err := f.ensure(name, func() ([]byte, error) { return []byte(rand.Text() + "\n"), nil }); err != nil {
+		if hasCluster && slices.Contains(optionalFiles, name) {
+			continue
+		}
+		if _, err := f.ensure(name, newPassword); err != nil {
 			return err
 		}
 	}
 	_, err := f.ensure(caCert, func() ([]byte, error) { return o.signAuthority(f) })
 	return err
 }
+
+func newPassword() ([]byte, error) { return []byte(rand.Text() + "\n"), nil }
 
 // writeDerived goes on after an edited or damaged file, so that it does not hold up the others.
 func (o *Init) writeDerived(ui *terminal.UI, f folder, p *plan) error {
@@ -203,6 +206,10 @@ func (o *Init) writeDerived(ui *terminal.UI, f folder, p *plan) error {
 	}
 	errs = append(errs, f.derive(proxyFile, p.proxyBundle(s).text()))
 	errs = append(errs, f.derive(envFile, p.environment(string(f))))
+	// An operator is expected to adapt this file, which has no secret. So an edited one stays without a word.
+	if err := f.derive(prometheusFile, p.prometheusConfig(string(f))); !errors.Is(err, errEdited) {
+		errs = append(errs, err)
+	}
 	return errors.Join(errs...)
 }
 

@@ -173,7 +173,7 @@ func expectPasswords(t *testing.T, f folder, want string) {
 }
 
 func savePasswords(t *testing.T, f folder, text string) {
-	for _, name := range passwordFiles {
+	for _, name := range []string{clientSecret, nodeSecret, proxySecret} {
 		testenv.WriteFile(t, f.path(name), text)
 	}
 }

@@ -31,7 +31,7 @@ var (
 	nodeService = &service{
 		dir: "/etc/redoubt", user: "redoubt", conf: nodeConf, units: []string{"redoubt"},
 		files: []string{nodeCA, nodeKey, nodeCert, nodeEnv, nodeConf},
-		nodes: nodeList{prefix: "join ", companion: "bootstrap-expect "},
+		nodes: nodeList{prefix: "join ", companion: "bootstrap-expect ", stamp: stampPrefix},
 		packaged: [][]string{
 			{"dir " + dataDir, "bind 127.0.0.1", "port 6379"},
 			{"node-id n1", "dir " + dataDir, "bind 127.0.0.1", "port 6379", "raft-addr 127.0.0.1:7379", "bootstrap yes"},
@@ -40,7 +40,7 @@ var (
 	proxyService = &service{
 		dir: "/etc/redoubt-proxy", user: "redoubt-proxy", conf: proxyConf, units: []string{"redoubt-proxy.socket", "redoubt-proxy"},
 		files: []string{proxyCA, proxyPass, proxyConf},
-		nodes: nodeList{prefix: "NODES="},
+		nodes: nodeList{prefix: "NODES=", stamp: stampPrefix},
 		packaged: [][]string{
 			{"NODES=", "LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock", "OPTIONS="},
 			{"NODES=", "LISTEN=127.0.0.1:6379,/run/redoubt-proxy/proxy.sock", "OPTIONS=--pipeline-order slot"},
@@ -92,7 +92,9 @@ type Install struct {
 	Start bool
 	// Renew replaces only a node's certificate, and Authority only the authorities that it trusts.
 	Renew, Authority bool
-	Machine          Machine
+	// Take names settings of a node that get the bundle's values, although the server is installed already.
+	Take    []string
+	Machine Machine
 	// Root is put before every path that is written. It is empty except in tests.
 	Root string
 	// Network replaces TCP in tests.
@@ -176,16 +178,28 @@ func (in *installation) read() (err error) {
 		return fmt.Errorf("%w; this needs the installed package, and sudo", err)
 	}
 	defer root.Close()
-	in.present = make(bundle)
-	for _, name := range append([]string{receiptFile}, in.files...) {
+	files := make(Files)
+	for _, name := range in.names() {
 		data, err := root.ReadFile(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%s: %w", in.path(""), err)
 		}
-		if err := checkLineEnds(in.path(name), string(data)); err != nil && name != proxyPass {
+		files[in.dir+"/"+name] = string(data)
+	}
+	return in.load(files)
+}
+
+// names returns the files of a machine that an installation goes by.
+func (s *service) names() []string { return append([]string{receiptFile}, s.files...) }
+
+func (in *installation) load(files Files) error {
+	in.present = make(bundle)
+	for _, name := range in.names() {
+		text := files[in.dir+"/"+name]
+		if err := checkLineEnds(in.path(name), text); err != nil && name != proxyPass {
 			return err
 		}
-		in.present[name] = normalizePart(name, string(data))
+		in.present[name] = normalizePart(name, text)
 	}
 	in.receipt = parseReceipt(in.present[receiptFile])
 	return nil

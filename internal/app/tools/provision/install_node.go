@@ -16,9 +16,41 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 )
 
-// installNode knows the bundle's server by the node's key, which renewals keep.
+// nodeChanges knows the bundle's server by the node's key, which renewals keep.
+func (in *installation) nodeChanges() (bundle, error) {
+	changes, err := in.planChanges(in.hasOrHad(nodeKey))
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range in.Take {
+		if _, known := config.Lookup(name); !known {
+			return nil, fmt.Errorf("--take: there is no setting %q", name)
+		}
+		conf := cmp.Or(changes[nodeConf], in.present[nodeConf])
+		if updated := takeSetting(name, conf, in.wanted[nodeConf]); updated != conf {
+			changes[nodeConf] = updated
+		}
+		if name == "archive-url" && in.differs(nodeEnv) { // Another bucket has other credentials.
+			changes[nodeEnv] = in.wanted[nodeEnv]
+		}
+	}
+	return changes, nil
+}
+
+// takeSetting returns conf with the value that donor has for a setting. If donor has none, conf stays as it is.
+func takeSetting(name, conf, donor string) string {
+	line := nodeList{prefix: name + " "}
+	switch offered, present := line.read(donor), line.read(conf); {
+	case len(offered) == 0 || slices.Equal(offered, present):
+		return conf
+	case len(present) == 0:
+		return strings.TrimSuffix(conf, "\n") + "\n" + line.lines(donor)
+	}
+	return line.transplant(conf, donor)
+}
+
 func (in *installation) installNode(ctx context.Context) error {
-	changes, conflict := in.planChanges(in.hasOrHad(nodeKey))
+	changes, conflict := in.nodeChanges()
 	isLocal := func(name string) bool { return in.differs(name) && changes[name] == "" }
 	// A server that has moved on from the bundle need not fit it any more, as long as it takes nothing from it.
 	if conflict != nil || len(changes) > 0 || !slices.ContainsFunc(in.files, isLocal) {

@@ -23,15 +23,9 @@ func (in *installation) installProxy(ctx context.Context) error {
 	if (in.Renew || in.Authority) && in.isVacant(proxyConf) {
 		return fmt.Errorf("no proxy is installed here; leave out --renew and --authority to install %s", in.File)
 	}
-	sameCluster := in.hasOrHad(proxyPass) || in.hasOrHad(proxyCA) || shareAuthority(in.present[proxyCA], in.wanted[proxyCA])
-	changes, err := in.planChanges(sameCluster)
+	changes, err := in.proxyChanges()
 	if err != nil {
 		return err
-	}
-	for _, name := range []string{proxyCA, proxyPass} {
-		if in.isNews(name) {
-			changes[name] = in.wanted[name]
-		}
 	}
 	if err := in.checkListenAddrs(ctx, in.present.with(changes)[proxyConf]); err != nil {
 		return err

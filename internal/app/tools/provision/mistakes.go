@@ -22,6 +22,9 @@ func lacksUnit(size string) bool {
 // tidyArguments removes the blanks around what was typed, as in --zones "a, a, b".
 func (o *Init) tidyArguments() error {
 	o.Hosts, o.Zones = trimEach(o.Hosts), trimEach(o.Zones)
+	for i, host := range o.Proxies {
+		o.Proxies[i] = strings.TrimSpace(host)
+	}
 	o.MaxMemory, o.ArchiveURL = strings.TrimSpace(o.MaxMemory), strings.TrimSpace(o.ArchiveURL)
 	hasComma := func(host string) bool { return strings.Contains(host, ",") }
 	switch {

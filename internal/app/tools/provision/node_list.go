@@ -10,6 +10,8 @@ type nodeList struct {
 	// prefix begins the line with the addresses. Lines that begin with companion, if that is set, hold only for those
 	// addresses.
 	prefix, companion string
+	// stamp begins the comment that dates the list, if there is one.
+	stamp string
 }
 
 // stampPrefix begins a comment that tells a list from an earlier one with the same addresses. Without it, the file of a
@@ -17,7 +19,7 @@ type nodeList struct {
 const stampPrefix = "# The nodes as of "
 
 func (l nodeList) owns(line string) bool {
-	return slices.ContainsFunc([]string{l.prefix, l.companion, stampPrefix}, func(prefix string) bool {
+	return slices.ContainsFunc([]string{l.prefix, l.companion, l.stamp}, func(prefix string) bool {
 		return prefix != "" && strings.HasPrefix(squeeze(line), prefix)
 	})
 }

@@ -28,6 +28,26 @@ type plan struct {
 	Zones        map[string]string `json:"zones"` // by host
 	MaxMemory    string            `json:"maxmemory"`
 	ArchiveURL   string            `json:"archive_url"`
+	// Proxies are the hosts on which "redoubt apply" keeps a proxy.
+	Proxies []string `json:"proxies,omitempty"`
+	Progress
+}
+
+// Progress is what the folder knows of the running cluster, and of the work that "redoubt apply" has still to do.
+type Progress struct {
+	// Cluster is the ID of the cluster that was last seen, without its generation. Shards is the number that it had.
+	Cluster string `json:"cluster,omitempty"`
+	Shards  int    `json:"shards,omitempty"`
+	// Retired are the hosts that have left the folder, and may still be members.
+	Retired []string `json:"retired,omitempty"`
+	// Changed names the settings that flags have changed. The folder does not learn of CONFIG SET, so a value that merely
+	// differs from the cluster's is no reason to change the cluster.
+	Changed []string `json:"changed,omitempty"`
+	// Rebuilt is when the last rebuild began, and Restoring is set until that is complete.
+	Rebuilt   string `json:"rebuilt,omitempty"`
+	Restoring bool   `json:"restoring,omitempty"`
+	// RotatingCA is set until all machines have the last step of "redoubt rotate ca".
+	RotatingCA bool `json:"rotating_ca,omitempty"`
 }
 
 const (
@@ -67,11 +87,24 @@ func (p *plan) apply(o *Init) error {
 		p.Zones = make(map[string]string)
 	}
 	for i, zone := range o.Zones {
+		p.noteChange("zone", before > 0 && !o.Add && p.Zones[o.Hosts[i]] != zone)
 		p.Zones[o.Hosts[i]] = zone
 	}
+	p.noteChange("maxmemory", before > 0 && o.MaxMemory != "" && o.MaxMemory != p.MaxMemory)
+	p.noteChange("archive-url", before > 0 && o.ArchiveURL != "" && o.ArchiveURL != p.ArchiveURL)
 	p.MaxMemory = cmp.Or(o.MaxMemory, p.MaxMemory, maxMemoryDefault)
 	p.ArchiveURL = cmp.Or(o.ArchiveURL, p.ArchiveURL)
+	if o.Proxies != nil {
+		p.Proxies = slices.Compact(slices.Sorted(slices.Values(o.Proxies)))
+	}
+	p.Retired = slices.DeleteFunc(p.Retired, func(host string) bool { return slices.Contains(p.Hosts, host) })
 	return p.check()
+}
+
+func (p *plan) noteChange(setting string, isChanged bool) {
+	if isChanged && !slices.Contains(p.Changed, setting) {
+		p.Changed = append(p.Changed, setting)
+	}
 }
 
 func (p *plan) addHosts(o *Init) error {
@@ -124,6 +157,9 @@ func (p *plan) retireHosts(o *Init) error {
 			return fmt.Errorf("%s has no host %s; it has %s", o.Dir, host, strings.Join(p.Hosts, " "))
 		}
 		delete(p.Zones, host)
+		if !slices.Contains(p.Retired, host) {
+			p.Retired = append(p.Retired, host)
+		}
 	}
 	p.Hosts = slices.DeleteFunc(p.Hosts, func(host string) bool { return slices.Contains(o.Hosts, host) })
 	if len(p.Hosts) < 2 {
@@ -143,6 +179,9 @@ func (p *plan) check() error {
 	errs := []error{cfg.Derive("maxmemory", p.MaxMemory), cfg.Derive("archive-url", p.ArchiveURL)}
 	for _, host := range p.Hosts {
 		errs = append(errs, checkHost(host), cfg.Derive("zone", p.Zones[host]))
+	}
+	for _, host := range slices.Concat(p.Proxies, p.Retired) {
+		errs = append(errs, checkHost(host))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err

@@ -44,7 +44,7 @@ tls-standalone-port ` + standalonePort + `
 requirepass %s
 # The proxies log in as this user, which has no permissions.
 user ` + proxyUser + ` on #%x
-
+%s
 raft-addr auto:7379
 masterauth %s
 node-tls yes
@@ -83,8 +83,25 @@ func (p *plan) nodeSettings(host string, s sources) string {
 	if zone := p.Zones[host]; zone != "" {
 		lines = append(lines, "zone "+splitargs.Quote(zone))
 	}
+	if p.Rebuilt != "" {
+		lines = append(lines, p.rebuildNote(), "await-restore yes")
+	}
 	return fmt.Sprintf(nodeTemplate, strings.Join(lines, "\n"), splitargs.Quote(s[clientSecret]),
-		sha256.Sum256([]byte(s[proxySecret])), splitargs.Quote(s[nodeSecret]))
+		sha256.Sum256([]byte(s[proxySecret])), userLines(s), splitargs.Quote(s[nodeSecret]))
+}
+
+// rebuildNote tells a server that was set up for the last rebuild from one that still has the lost cluster's files.
+func (p *plan) rebuildNote() string {
+	return "# The next line has kept clients out during the rebuild of " + p.Rebuilt + "."
+}
+
+func userLines(s sources) (lines string) {
+	for _, secret := range Secrets {
+		if password := s[secret.file]; secret.Rules != "" && password != "" {
+			lines += fmt.Sprintf("user %s on #%x %s\n", secret.User, sha256.Sum256([]byte(password)), secret.Rules)
+		}
+	}
+	return lines
 }
 
 // joinLines say how a node finds its cluster. A further node can only join. While all founders are there, a node names

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
@@ -81,13 +82,13 @@ func (f folder) readPasswords(ui *terminal.UI, issued sources) (sources, error) 
 		}
 		literal, password := strings.TrimRight(text, "\r\n"), blankTail.ReplaceAllString(decode(text), "")
 		switch {
-		case literal != "" && (literal == issued[name] || issued[name] == "" && !f.lacks(planFile)):
+		case literal != "" && !slices.Contains(optionalFiles, name) &&
+			(literal == issued[name] || issued[name] == "" && !f.lacks(planFile)):
 			password = literal
 		case password == "":
 			return nil, fmt.Errorf("%s is empty", f.path(name))
 		case strings.ContainsAny(password, "\r\n\x00"):
-			return nil, fmt.Errorf("%s must have one line of plain text, with the password and nothing else, not even an empty "+
-				"line in front", f.path(name))
+			return nil, errNotOneLine(f.path(name))
 		}
 		if strings.Contains(password, "\n") || tidy(password) != password+"\n" || remark.MatchString(password) {
 			ui.Warnf("the password in %s includes a byte order mark, blanks, a remark or a further line, "+
@@ -96,6 +97,11 @@ func (f folder) readPasswords(ui *terminal.UI, issued sources) (sources, error) 
 		passwords[name] = password
 	}
 	return passwords, nil
+}
+
+func errNotOneLine(path string) error {
+	return fmt.Errorf("%s must have one line of plain text, with the password and nothing else, not even an empty "+
+		"line in front", path)
 }
 
 // issuedPasswords returns the passwords in the bundles of the folder, as far as those can be read.
