@@ -25,6 +25,18 @@ tests:
       - {eval_time: 10m, alertname: RedoubtFollowerDown}
       - {eval_time: 10m, alertname: RedoubtAllDown}
       - {eval_time: 10m, alertname: RedoubtUnknownOutcomes}
+  - name: a drain for maintenance is silent, and one that was forgotten is not
+    interval: 1m
+    input_series:
+      - {series: 'redoubt_drained{instance="maintained"}', values: "1x50 0x30"}
+      - {series: 'redoubt_drained{instance="forgotten"}', values: "1x80"}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="RedoubtLeftDrained", alertstate="firing"})
+        eval_time: 49m
+      - expr: count by (instance) (ALERTS{alertname="RedoubtLeftDrained", alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{instance="forgotten"}', value: 1}
   - name: a named cache does not count as full memory, and an older node has none
     interval: 15s
     input_series:

@@ -73,6 +73,16 @@ groups:
             A node has been running for two minutes without serving clients. It may still be loading its data, or it may
             have no contact with a leader.
           runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtnotready
+      - alert: RedoubtLeftDrained
+        expr: redoubt_drained == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been drained for an hour"
+          description: >-
+            A node has been drained for an hour, so it does not take over when the leader fails. If the work on it is
+            done, run redoubt cluster undrain.
+          runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtleftdrained
       - alert: RedoubtElections
         expr: changes(redoubt_raft_term[15m]) > 3
         labels: {severity: warning}

@@ -38,6 +38,8 @@ type Sources struct {
 	WriteRefusal func() string
 	// Ready reports that the node serves clients.
 	Ready func() bool
+	// Drained reports that an operator has drained the node.
+	Drained func() bool
 	// Shard and RoutingTable return nil in a cluster without other shards.
 	Shard        func() *slots.State
 	RoutingTable func() *slots.RoutingTable
@@ -61,12 +63,13 @@ type snapshot struct {
 	links    link.Stats
 	scripts  []scriptlimit.Stopped
 	settings map[string]string
+	drained  bool
 }
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
 		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.WriteRefusal(), s.Shard(), s.RoutingTable(),
-		s.Zones(), s.Indexes(), s.Feeds(), s.Links(), s.Scripts(), s.Settings(),
+		s.Zones(), s.Indexes(), s.Feeds(), s.Links(), s.Scripts(), s.Settings(), s.Drained(),
 	}
 }
 

@@ -57,6 +57,7 @@ func testSources() Sources {
 				{Name: "sql", BehindMillis: 1500, Slow: true}, {Name: "lost", Gap: true},
 			}}}
 		},
+		Drained:      func() bool { return true },
 		Ready:        func() bool { return true },
 		Shard:        func() *slots.State { return nil },
 		RoutingTable: func() *slots.RoutingTable { return nil },
@@ -95,6 +96,7 @@ func TestScrape(t *testing.T) {
 		`redoubt_keys{db="3"} 5`,
 		`redoubt_disk_write_seconds_sum{op="log append"} 0.25`,
 		`redoubt_writes_queued 4`,
+		`redoubt_drained 1`,
 		`redoubt_search_indexes{state="ready"} 2`,
 		`redoubt_search_indexes{state="building"} 1`,
 		`redoubt_search_indexes{state="failed"} 2`,

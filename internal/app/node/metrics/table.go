@@ -31,6 +31,7 @@ var families = []family{
 		}},
 	scalar("redoubt_uptime_seconds", Gauge, "time since the node started", func(p *snapshot) float64 { return float64(p.status.UptimeSeconds) }),
 	scalar("redoubt_ready", Gauge, "1 if the node is serving clients", func(p *snapshot) float64 { return boolValue(p.ready) }),
+	scalar("redoubt_drained", Gauge, "1 while the node is drained, and so does not lead", func(p *snapshot) float64 { return boolValue(p.drained) }),
 
 	scalar("redoubt_raft_leader", Gauge, "1 if this node is the leader", func(p *snapshot) float64 { return boolValue(p.status.State == nodestate.Leader) }),
 	scalar("redoubt_raft_has_leader", Gauge, "1 if the node knows a leader", func(p *snapshot) float64 { return boolValue(p.status.LeaderID != "") }),
