@@ -236,6 +236,8 @@ type Config struct {
 	// OnSnapshotLoad is called before the node loads a snapshot, and thus skips the messages of the entries in it. No
 	// entry is applied before it returns. Optional.
 	OnSnapshotLoad func()
+	// Endpoints returns the further ports of this node, whose client address it is given. Optional.
+	Endpoints func(respAddr string) *Endpoints
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
 	// PeerTraffic, Certificates and IgnoredSettings fill the fields of NodeStatus of those names. All are optional.

@@ -322,6 +322,9 @@ func (h raftHost) LocalStatus(detail bool) NodeStatus {
 	if h.cfg.Findings != nil {
 		st.Findings = h.cfg.Findings()
 	}
+	if h.cfg.Endpoints != nil {
+		st.Endpoints = h.cfg.Endpoints(st.RespAddr)
+	}
 	if detail && h.cfg.Dashboard != nil {
 		var err error
 		if st.Dashboard, err = h.cfg.Dashboard(); err != nil {

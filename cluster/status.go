@@ -19,6 +19,8 @@ const (
 )
 
 type (
+	// Endpoints has the ports of a node that the log does not record.
+	Endpoints = api.Endpoints
 	// Setting is a node's value of a setting that acts on the whole cluster while the node leads.
 	Setting = api.Setting
 	// SettingDifference is such a setting in which the members differ.

@@ -64,6 +64,7 @@ var errNoShards = errors.New("this node cannot reach the other shards")
 func (*Lone) Throttled(int) bool                                          { return false }
 func (*Lone) WriteDelay(_, _ int) time.Duration                           { return 0 }
 func (*Lone) ShardMembers(context.Context, string) ([]link.Member, error) { return nil, errNoShards }
+func (*Lone) Targets(context.Context) ([]link.TargetGroup, error)         { return []link.TargetGroup{}, nil }
 func (*Lone) PinSlots(context.Context, link.Pin) (bool, error)            { return false, errNoShards }
 
 func (*Lone) SearchShards(context.Context, [][]byte) ([]command.SearchShare, string) {

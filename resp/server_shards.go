@@ -40,6 +40,8 @@ type Shards interface {
 	// ShardMembers and PinSlots serve a proxy that routes to shards; see shard.Manager.
 	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
 	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
+	// Targets returns the HTTP ports of the members of all shards. It fails if they may be out of date.
+	Targets(ctx context.Context) ([]link.TargetGroup, error)
 
 	// The following methods carry out the commands that have command.Spec.AllShards. A refusal is the text of an error
 	// reply.

@@ -40,6 +40,7 @@ const (
 	methodFollow       = transport.ShardMethodMin + 23 // nothing -> whether the shard follows the first
 	methodChangeAccess = transport.ShardMethodMin + 24 // calls -> accessChange; to the first shard
 	methodAgreed       = transport.ShardMethodMin + 25 // nothing -> keptsettings.Values
+	methodMemberStatus = transport.ShardMethodMin + 26 // nothing -> cluster.ClusterStatus
 )
 
 func (m *Manager) registerHandlers() {
@@ -68,6 +69,7 @@ func (m *Manager) registerHandlers() {
 		methodFollow:       serve(m, m.onConfirmedLeader, m.handleFollow),
 		methodChangeAccess: serve(m, m.onConfirmedLeader, m.handleChangeAccess),
 		methodAgreed:       serve(m, m.onConfirmedLeader, m.handleAgreed),
+		methodMemberStatus: serve(m, m.onConfirmedLeader, m.handleMemberStatus),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -80,7 +82,8 @@ func timeoutOf(method byte) time.Duration {
 		return searchTimeout
 	case methodAdmin, methodIndexes, methodChangeAccess:
 		return 3 * callTimeout
-	case methodExchange, methodJoin, methodReach, methodDial, methodCatalog, methodAccess, methodFollow:
+	case methodExchange, methodJoin, methodReach, methodDial, methodCatalog, methodAccess, methodFollow,
+		methodMemberStatus:
 		return callTimeout
 	}
 	return queryTimeout

@@ -104,7 +104,7 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&p.ListenTLS.Cert, "listen-cert", "", "PEM `file` of a certificate with which applications are served over TLS")
 	f.StringVar(&p.ListenTLS.Key, "listen-key", "", "PEM `file` of that certificate's private key")
 	f.StringVar(&p.ListenTLS.CA, "listen-cacert", "", "PEM `file` of an authority; applications must show a certificate that it has signed")
-	f.StringVar(&p.HTTP, "http", "", "`host:port` at which /metrics, /readyz and /healthz are served (default: nowhere)")
+	f.StringVar(&p.HTTP, "http", "", "`host:port` at which /metrics, /targets, /readyz and /healthz are served (default: nowhere)")
 	f.StringVar(&p.HTTPAPI, "http-api", "", "`host:port` at which commands are served over HTTP, as the clients of Upstash send them (default: nowhere)")
 	f.DurationVar(&p.Timeout, "timeout", proxy.TimeoutDefault, "how long a command waits for a node that can run it, or tell its fate")
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")

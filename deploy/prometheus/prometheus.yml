@@ -13,9 +13,10 @@ scrape_configs:
     basic_auth: # with requirepass; not needed with http-open-metrics yes
       username: default
       password: SECRET
-    static_configs: # the nodes of all shards, by names or addresses that their certificates list
-      - targets: ["10.0.0.1:8379", "10.0.0.2:8379", "10.0.0.3:8379"]
+    http_sd_configs: # A proxy with --http lists the nodes of all shards. Name only one, whose address will last.
+      - url: http://127.0.0.1:9122/targets
+        refresh_interval: 15s
   - job_name: redoubt-proxy # Each proxy needs --http with its own address. That port has neither TLS nor a login.
     scrape_interval: 15s
     static_configs:
-      - targets: ["10.0.1.1:9122", "10.0.1.2:9122"]
+      - targets: ["127.0.0.1:9122", "10.0.1.1:9122", "10.0.1.2:9122"]

@@ -121,8 +121,20 @@ type NodeStatus struct {
 	Failover string `json:"failover,omitempty"`
 	// Feeds is likewise set only there.
 	Feeds []changefeed.Status `json:"feeds,omitempty"`
+	// Endpoints is likewise set only there, and not by older releases.
+	Endpoints *Endpoints `json:"endpoints,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
+}
+
+// Endpoints has the ports of a node that the log does not record. A field is zero if the node has no such port.
+type Endpoints struct {
+	// HTTP is the URL of the console and the metrics. It is also empty if only the node's own machine can reach them,
+	// while its clients come from others.
+	HTTP string `json:"http,omitempty"`
+	// These ports are at the host of the node's client address.
+	StandalonePort    int64 `json:"standalone_port,omitempty"`
+	TLSStandalonePort int64 `json:"tls_standalone_port,omitempty"`
 }
 
 // MemberStatus is one node's row in a ClusterStatus.
@@ -210,6 +222,8 @@ type MemberStatus struct {
 	// Parked and Stopping are those of NodeStatus.
 	Parked   *ParkedEntry `json:"parked,omitempty"`
 	Stopping StopStage    `json:"stopping,omitempty"`
+	// Endpoints are those that the node has last told the node that was asked, or nil.
+	Endpoints *Endpoints `json:"endpoints,omitempty"`
 	// Dashboard is the node's dashboard data. Only ClusterDetail sets it.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }

@@ -88,6 +88,7 @@ type Collector struct {
 	host       Host
 	discovered atomic.Pointer[[]string]
 	stopping   atomic.Value // an api.StopStage
+	endpoints  endpointMemory
 }
 
 // New returns a collector. Its owner registers the handlers with the transport, and runs Progress.
@@ -171,6 +172,7 @@ func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool
 			m.Problems = append(m.Problems, detail)
 		}
 	}
+	c.endpoints.complete(out.Members)
 	return out
 }
 
@@ -276,6 +278,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.Loading, m.Indexing, m.Conflicts, m.Kept = a.Loading, a.Indexing, a.Conflicts, a.Kept
 		m.Forked, m.Outvoted = a.Forked, a.Outvoted
 		m.Failover = a.Failover
+		m.Endpoints = a.Endpoints
 		m.Bootstraps = a.Bootstraps
 		m.Stuck = a.Stuck
 		m.Failure = a.Failure

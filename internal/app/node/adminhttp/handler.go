@@ -12,11 +12,8 @@ func (s *Server) handler() http.Handler {
 	m.HandleFunc("GET /leader", s.check(leads))
 	m.HandleFunc("GET /follower", s.check(follows))
 
-	m.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if s.o.OpenMetrics() || s.permit(w, r, "INFO", "server") {
-			s.o.Metrics.ServeHTTP(w, r)
-		}
-	})
+	m.HandleFunc("GET /metrics", s.forMonitoring(s.o.Metrics.ServeHTTP))
+	m.HandleFunc("GET /targets", s.forMonitoring(s.targets))
 	profile := func(serve http.HandlerFunc) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			switch {
@@ -47,6 +44,25 @@ func (s *Server) handler() http.Handler {
 	m.HandleFunc("POST /api/backup", s.beginBackup)
 	m.HandleFunc("GET /api/backup/{token}", s.sendBackup)
 	return s.withSecurityHeaders(m)
+}
+
+// forMonitoring serves those who may read the metrics.
+func (s *Server) forMonitoring(serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.o.OpenMetrics() || s.permit(w, r, "INFO", "server") {
+			serve(w, r)
+		}
+	}
+}
+
+// targets serves the members for the HTTP discovery of Prometheus.
+func (s *Server) targets(w http.ResponseWriter, r *http.Request) {
+	groups, err := s.o.Targets(r.Context())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	writeJSON(w, groups)
 }
 
 // withSecurityHeaders sets headers that forbid foreign resources, framing, content sniffing and referrers.

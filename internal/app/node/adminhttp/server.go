@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/app/node/activity"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
@@ -30,11 +31,14 @@ type Options struct {
 	Health    func() Health
 	Metrics   http.Handler
 	History   History
+	// Targets returns the HTTP ports of all members. It fails if the node cannot know them.
+	Targets func(ctx context.Context) ([]link.TargetGroup, error)
 	// Shards returns the status of all shards, which the console gets as JSON.
 	Shards func(ctx context.Context) any
 	// Activity asks all members, and returns reports that the caller owns.
 	Activity func() []activity.Report
-	// OpenMetrics serves metrics without authentication, and Profiles enables pprof. Both may change at any time.
+	// OpenMetrics serves the metrics and the targets without authentication, and Profiles enables pprof. Both may
+	// change at any time.
 	OpenMetrics, Profiles func() bool
 	Logger                *slog.Logger
 }

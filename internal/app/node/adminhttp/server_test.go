@@ -3,6 +3,7 @@ package adminhttp_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/app/node/adminhttp"
+	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -48,6 +50,12 @@ func start(t *testing.T, lines ...string) *port {
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "figures") }),
 		OpenMetrics: p.open.Load, Profiles: p.profiles.Load, History: echoHistory{},
 		Users: node.Users, Databases: func() []int { return []int{0, 3} },
+		Targets: func(context.Context) ([]link.TargetGroup, error) {
+			if why := p.health.Load().Waiting; why != "" {
+				return nil, errors.New(why)
+			}
+			return []link.TargetGroup{{Targets: []string{"a:8379"}}}, nil
+		},
 		Shards: func(context.Context) any { return "all shards" },
 	})
 	testenv.Must(t, err)
@@ -175,4 +183,18 @@ func TestConsoleSessions(t *testing.T) {
 	p.post("/api/do", `{"do":"snapshot"}`, asJSON, 401)
 	p.ask("POST", "/api/logout", "", withToken)
 	p.expect("/api/cluster", withToken, 401, "log in")
+}
+
+func TestTargetsNeedWhatMetricsNeed(t *testing.T) {
+	p := start(t, "requirepass secret", "user monitor on >secret +info", "user app on >secret +get ~*")
+	as := func(user string) func(*http.Request) {
+		return func(r *http.Request) { r.SetBasicAuth(user, "secret") }
+	}
+	p.expect("/targets", nil, 401, "NOAUTH")
+	p.expect("/targets", as("app"), 403, "NOPERM")
+	p.expect("/targets", as("monitor"), 200, `[{"targets":["a:8379"]}]`)
+	p.open.Store(true)
+	p.expect("/targets", nil, 200, "a:8379")
+	p.health.Store(&adminhttp.Health{Waiting: "no leader"})
+	p.expect("/targets", nil, 503, "no leader")
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/app/node/majority"
 	"github.com/redoubtdb/redoubt/internal/app/node/peerport"
 	"github.com/redoubtdb/redoubt/internal/app/node/rollcall"
+	"github.com/redoubtdb/redoubt/internal/app/node/targets"
 	"github.com/redoubtdb/redoubt/internal/base/contract/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/middle/leadership"
@@ -47,6 +48,7 @@ type backend struct {
 	rollCalls  *rollcall.Caller
 	majority   majority.Watcher
 	wasSharded bool // the data directory had a book of shards when it was opened
+	targets    *targets.Lister
 }
 
 var _ resp.Backend = (*backend)(nil)

@@ -33,6 +33,7 @@ func (s *server) startHTTP() error {
 		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable, Zones: s.node.Zones,
 		Indexes:      func() command.IndexStats { return s.node.Machine().IndexStats(0) }, // Time 0 closes no cursor.
 		WriteRefusal: s.writeRefusal,
+		Drained:      func() bool { self, _ := s.node.Machine().Member(s.node.ID()); return self.Drained },
 		Links:        s.node.Machine().LinkStats,
 		Scripts:      s.stoppedScripts,
 		Settings:     s.comparableSettings,
@@ -45,7 +46,7 @@ func (s *server) startHTTP() error {
 	o := adminhttp.Options{
 		Addr: s.httpAddr(), Listen: s.listenHTTP, Connect: s.resp.Connect, Health: s.health, Metrics: handler, TLS: s.httpTLS(),
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
-		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse,
+		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse, Targets: s.newTargetLister().List,
 		History: history.New(s.node.ClusterDetail, s.node.Leader, s.dir, s.log),
 		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
 	}

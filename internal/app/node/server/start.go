@@ -261,6 +261,7 @@ func (s *server) startNode() error {
 	s.warmUp.tracker.SetApplied(s.node.Machine().Index())
 	s.peerPort.Attach(s.transport, s.node, s.announceClientAddr)
 	backend.wasSharded = s.startShards()
+	backend.targets = s.newTargetLister()
 	backend.startRollCalls()
 	s.warmUp.attached.Store(true)
 	s.member.Attach(s.node)
@@ -414,6 +415,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		HasProxySubscribers: func() bool { return s.resp.HasProxySubscribers() },
 		OnSnapshotLoad:      func() { s.resp.DismissListeners("it loads a snapshot") },
 		Dashboard:           func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
+		Endpoints:           func(respAddr string) *cluster.Endpoints { return endpointsOf(s.cfg, respAddr) },
 		Restrictions:        func() (paused, lacksReplicas bool) { return s.resp.Restrictions() },
 	}
 }

@@ -161,6 +161,13 @@ type Info struct {
 	ShortWay *ShortWay `json:"short_way,omitempty"`
 }
 
+// TargetGroup is an element of the reply to REDOUBT LINK TARGETS, in the JSON of Prometheus's HTTP discovery.
+type TargetGroup struct {
+	// Targets has the HTTP port of one member, as host:port.
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels,omitempty"`
+}
+
 // Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.
 type Member struct {
 	ID string `json:"id"`

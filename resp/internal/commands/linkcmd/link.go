@@ -81,6 +81,7 @@ type Backend interface {
 	SettledPops(from link.Step) (pops []receipt.Receipt, ran, lost int)
 	QuorumMember() link.QuorumMember
 	ShardMembers(ctx context.Context, shard string) ([]link.Member, error)
+	Targets(ctx context.Context) ([]link.TargetGroup, error)
 	PinSlots(ctx context.Context, pin link.Pin) (holds bool, err error)
 }
 
@@ -93,7 +94,7 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS [shard] | OPEN | NEXT link batch count [MIXED] | SETTLE link batch | "+
 			"FENCE batches(link batch)... | RETURN undelivered(link batch position)... | "+
-			"STREAMS version | ROUTES [option...] | SHARDS | "+
+			"STREAMS version | ROUTES [option...] | SHARDS | TARGETS | "+
 			"OWNING digest command... | PIN token digest | UNPIN token | READ digest count | TERM | ABOUT json | "+
 			"IDLE clients | MARKS | RESUME position count digest channels patterns name...)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
@@ -157,6 +158,8 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		commands.ReplyJSON(w, e.Members())
 	case is("members", 4):
 		e.shardMembers(w, string(args[3]))
+	case is("targets", 3):
+		e.targets(w)
 	case hasWord(args, "routes"):
 		e.routes(w, args)
 	case is("marks", 3):

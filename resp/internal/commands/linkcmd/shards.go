@@ -96,6 +96,16 @@ func (e Env) shardMembers(w *wire.Writer, shard string) {
 	commands.ReplyJSON(w, found)
 }
 
+// targets lists the HTTP ports of the members of all shards, which the proxy passes on to Prometheus.
+func (e Env) targets(w *wire.Writer) {
+	groups, err := e.Backend.Targets(e.Session.Ctx)
+	if err != nil {
+		w.Error("CLUSTERDOWN " + err.Error())
+		return
+	}
+	commands.ReplyJSON(w, groups)
+}
+
 // pin sets a pin, or removes it if its digest is 0. It holds up moves, so it takes the permission for a flush.
 func (e Env) pin(w *wire.Writer, token []byte, digest uint64) {
 	switch {
