@@ -191,3 +191,11 @@ func TestScan(t *testing.T) {
 		}
 	})
 }
+
+func TestLongNameIsNotCutWithinACharacter(t *testing.T) {
+	tree := NewTree(DefaultSeparators)
+	tree.Add(Key{Name: "a" + strings.Repeat("é", nameBytesMax), Bytes: 1})
+	if name := tree.Report(Detail{Depth: 1, Limit: 1, Largest: 1}).Largest[0].Name; !strings.HasPrefix(name, "aé") {
+		t.Errorf("the name is shown as %.20s", name)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -188,7 +189,11 @@ func (t *Tree) Add(k Key) {
 	t.Measured++
 	levels := split(k.Name, t.separators)
 	if len(k.Name) > nameBytesMax {
-		k.Name, k.Clipped = strings.Clone(k.Name[:nameBytesMax]), true
+		cut := nameBytesMax // A cut within a character would make the name look binary.
+		for cut > nameBytesMax-utf8.UTFMax && !utf8.RuneStart(k.Name[cut]) {
+			cut--
+		}
+		k.Name, k.Clipped = strings.Clone(k.Name[:cut]), true
 	}
 	t.rank(largeKey{k, levels, 1})
 }

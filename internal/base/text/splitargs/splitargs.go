@@ -161,18 +161,33 @@ func Quote(s string) string {
 }
 
 // Readable returns printable UTF-8 as it is, and anything else in double quotes with escapes. Text that begins with a
-// quote is quoted too, so that the two forms can be told apart.
+// quote is quoted too, so that the two forms can be told apart. UTF-8 keeps its printable characters within the quotes.
+// In binary data they would be an accident, so those have an escape for every byte beyond ASCII.
 func Readable(s string) string {
-	if s != "" && s[0] != '"' && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	if !utf8.ValidString(s) {
+		return string(AppendQuoted(nil, s))
+	}
+	if s != "" && s[0] != '"' && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return s
 	}
-	return string(AppendQuoted(nil, s))
+	quoted := []byte{'"'}
+	for _, r := range s {
+		if r >= utf8.RuneSelf && unicode.IsPrint(r) {
+			quoted = utf8.AppendRune(quoted, r)
+		} else {
+			quoted = appendEscaped(quoted, string(r))
+		}
+	}
+	return string(append(quoted, '"'))
 }
 
 // AppendQuoted appends s in double quotes, as Redis prints it: with escapes for all but printable ASCII.
 func AppendQuoted[T string | []byte](dst []byte, s T) []byte {
+	return append(appendEscaped(append(dst, '"'), s), '"')
+}
+
+func appendEscaped[T string | []byte](dst []byte, s T) []byte {
 	const digits = "0123456789abcdef"
-	dst = append(dst, '"')
 	for i := range len(s) {
 		switch c := s[i]; {
 		case c == '"' || c == '\\':
@@ -193,7 +208,7 @@ func AppendQuoted[T string | []byte](dst []byte, s T) []byte {
 			dst = append(dst, c)
 		}
 	}
-	return append(dst, '"')
+	return dst
 }
 
 // bare reports whether s needs no quotes. A leading # would make the line a comment.

@@ -143,3 +143,18 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+func TestReadableKeepsLettersAndCanBeReadBack(t *testing.T) {
+	for text, want := range map[string]string{
+		"Zoé":       `Zoé`,
+		"Zoé\n日本":   `"Zoé\n日本"`,
+		`"é"`:       `"\"é\""`,
+		"é\u202eab": `"é\xe2\x80\xaeab"`,
+		"é\xff":     `"\xc3\xa9\xff"`,
+		"":          `""`,
+	} {
+		if got := Readable(text); got != want || split(t, got)[0] != text {
+			t.Errorf("%q is shown as %s, want %s", text, got, want)
+		}
+	}
+}
