@@ -1,6 +1,9 @@
 package info
 
 import (
+	"fmt"
+	"unicode/utf8"
+
 	"github.com/redoubtdb/redoubt/internal/base/text/splitargs"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -41,23 +44,38 @@ type SlowCall struct {
 }
 
 const (
-	slowShown    = 16 // slow log entries, each cut to slowShownArg arguments
+	slowShown    = 10 // of the slowest entries and of the newest, each cut to slowShownArg arguments
 	slowShownArg = 8
 )
 
-// SlowCalls abbreviates the newest entries of the slow log.
+// SlowCalls abbreviates the slowest and the newest entries of the slow log.
 func SlowCalls(log *stats.CommandLog) []SlowCall {
 	calls := []SlowCall{}
-	for _, e := range log.Get(slowShown) {
+	for _, e := range log.Notable(slowShown) {
 		call := SlowCall{
 			AtMillis: e.At.UnixMilli(), Micros: e.Value, MoreArgs: len(e.Args) > slowShownArg,
 			Client: e.Client, ClientName: e.Name[:min(len(e.Name), stats.LogArgBytesMax)],
 			ProxySaysClient: e.ProxySaysClient,
 		}
 		for _, a := range e.Args[:min(len(e.Args), slowShownArg)] {
-			call.Args = append(call.Args, splitargs.Readable(a))
+			call.Args = append(call.Args, readableArg(a))
 		}
 		calls = append(calls, call)
 	}
 	return calls
+}
+
+// readableArg formats an argument in the slow log. The log cuts a long one as Redis does, even within a character,
+// which would make the whole text look binary. So the cut moves to the beginning of that character.
+func readableArg(arg string) string {
+	const cut, tail = stats.LogArgBytesMax, "... (%d more bytes)"
+	var more int
+	if _, err := fmt.Sscanf(arg[min(len(arg), cut):], tail, &more); err == nil {
+		for back := range utf8.UTFMax {
+			if head := arg[:cut-back]; utf8.ValidString(head) {
+				return splitargs.Readable(head + fmt.Sprintf(tail, more+back))
+			}
+		}
+	}
+	return splitargs.Readable(arg)
 }

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -130,6 +131,25 @@ func (l *CommandLog) Get(n int) []LogEntry {
 	out := slices.Clone(l.entries[len(l.entries)-n:])
 	slices.Reverse(out)
 	return out
+}
+
+// Notable returns the entries with the highest values and the newest ones, up to each of either kind, newest first.
+func (l *CommandLog) Notable(each int) []LogEntry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var highest []LogEntry // in falling order
+	for _, e := range slices.Backward(l.entries) {
+		at := len(highest)
+		for at > 0 && highest[at-1].Value < e.Value {
+			at--
+		}
+		if at < each {
+			highest = slices.Insert(highest, at, e)[:min(each, len(highest)+1)]
+		}
+	}
+	out := append(highest, l.entries[max(0, len(l.entries)-each):]...)
+	slices.SortFunc(out, func(a, b LogEntry) int { return cmp.Compare(b.ID, a.ID) })
+	return slices.CompactFunc(out, func(a, b LogEntry) bool { return a.ID == b.ID })
 }
 
 // Len returns the number of entries.
