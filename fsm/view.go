@@ -104,7 +104,7 @@ func (m *machine) readTx(o command.ReadOptions) engine.Tx {
 	tx := engine.Tx{
 		State: &m.core, Now: now, Clock: max(o.Clock, now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
-		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
+		Seed: o.Seed, HasClient: true, CountsHits: !o.Uncounted, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
 		Proxy: o.Proxy,
 	}
 	m.limitRead(&tx)

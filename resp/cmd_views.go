@@ -91,7 +91,7 @@ func (v serverView) Summary() info.Clients {
 	sum.Tracking = s.events.Tracker.Stats().Clients
 	sum.Max = int(s.live.maxclients.Int())
 	s.forEachConn(func(c *conn) {
-		if !c.hidden() {
+		if !c.hidden() && !c.InProcess { // The console does not count itself.
 			sum.Add(&c.Session, c.sock.Out.Bytes.Load()+c.pushes.Bytes.Load())
 		}
 	})

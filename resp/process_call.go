@@ -118,6 +118,13 @@ func resultOf(reply string) wire.CallResult {
 	return result
 }
 
+// recordRejected leaves out the console, which finds out by being rejected whether it needs a password or READONLY.
+func (c *conn) recordRejected(spec *command.Spec, code string) {
+	if !c.InProcess {
+		c.srv.stats.RecordRejected(spec, code)
+	}
+}
+
 func (c *conn) recordCall(it *batch.Item, result wire.CallResult, took time.Duration) {
 	if result.Code == "UNKNOWN" { // Commands such as MIGRATE make proposals of their own.
 		c.batch.NoteDoubt()
@@ -127,7 +134,7 @@ func (c *conn) recordCall(it *batch.Item, result wire.CallResult, took time.Dura
 	}
 	// The slot may have left before the call could run.
 	if (result.Code == "MOVED" || result.Code == "ELSEWHERE") && c.srv.backend.Sharded() {
-		c.srv.stats.RecordRejected(it.Spec, result.Code)
+		c.recordRejected(it.Spec, result.Code)
 		return
 	}
 	result.Execution += it.Spent

@@ -297,7 +297,7 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 		c.Txn.LacksMemory = c.Txn.LacksMemory || lacksMemory
 	}
 	if !c.outage.Silenced() {
-		c.srv.stats.RecordRejected(spec, wire.ErrorCode(text))
+		c.recordRejected(spec, wire.ErrorCode(text))
 	}
 	mark := c.w.Len()
 	c.w.Error(text)

@@ -137,7 +137,7 @@ func (c *conn) keepPositions(items []batch.Item, culprit func(*command.Spec) boo
 
 // recordRefusal enters an item that will not run into the statistics and the audit trail.
 func (c *conn) recordRefusal(it *batch.Item, code string) {
-	c.srv.stats.RecordRejected(it.Spec, code)
+	c.recordRejected(it.Spec, code)
 	if it.Txn != nil {
 		it.Txn.Audited.Failed(code)
 	} else {

@@ -159,6 +159,9 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 		Clock:       now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
 		Seed: rand.Uint64(), Searches: &c.searches.SearchReads, Proxy: c.srv.router.ProxyRules(&c.Session),
 	}
+	if c.InProcess { // A look at the keys from the console is no use of them.
+		o.NoTouch, o.Uncounted = true, true
+	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {
 		o.OnRead = c.Tracking.OnRead

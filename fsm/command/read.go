@@ -21,6 +21,8 @@ type ReadOptions struct {
 	NoWait bool
 	// NoTouch leaves the keys' access times alone (CLIENT NO-TOUCH).
 	NoTouch bool
+	// Uncounted leaves the read out of the counts of hits and misses.
+	Uncounted bool
 	// Seed is for commands that choose at random.
 	Seed uint64
 	// OnRead, if not nil, is called before each read command, under the read lock. It must not block or call the

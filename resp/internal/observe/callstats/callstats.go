@@ -72,9 +72,14 @@ func (r *Recorder) Stalled() time.Duration { return r.Writes().Stalled() }
 
 // Record enters one call into all statistics. Each of them that is switched off costs one comparison. Latencies count
 // took, for which the client has waited. Whatever names the cause of a load counts the call's execution alone.
+//
+// The calls of the console and of Prometheus are left out, because they would show as the load that they measure.
 func (r *Recorder) Record(
 	s *session.Session, spec *command.Spec, args [][]byte, took time.Duration, result wire.CallResult,
 ) {
+	if s.InProcess {
+		return
+	}
 	r.counters.RecordResult(spec, took, result)
 	s.Shared.Commands.Add(1)
 	if limit := r.slowerThan.Int(); limit >= 0 && result.Execution.Microseconds() >= limit {
