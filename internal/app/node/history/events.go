@@ -18,6 +18,36 @@ type event struct {
 	Node string `json:"node,omitempty"` // empty for the cluster as a whole
 	Text string `json:"text"`
 	Bad  bool   `json:"bad,omitempty"`
+	// Gap marks the beginning of a time in which this node has not watched. Late marks a change that was noticed at At,
+	// and has happened at some time in that gap.
+	Gap  bool `json:"gap,omitempty"`
+	Late bool `json:"late,omitempty"`
+
+	dated bool // is set if At is known to be when the change has happened
+}
+
+// lastWatched returns the time of the last poll that the record has, or zero. The record of an older release tells
+// only of its last event.
+func (r *record) lastWatched() time.Time {
+	at := r.Watched
+	if at == 0 && len(r.Events) > 0 {
+		at = r.Events[len(r.Events)-1].At
+	}
+	if at == 0 {
+		return time.Time{}
+	}
+	return time.Unix(at, 0)
+}
+
+// afterGap puts a note of a gap in front of the changes that were noticed at its end. Without the note, an election
+// whose end is missing would look like an outage that has lasted until this node's restart.
+func afterGap(from, to time.Time, self string, noticed []event) []event {
+	for i := range noticed {
+		noticed[i].Late = !noticed[i].dated
+	}
+	length := max(to.Sub(from).Truncate(time.Second), time.Second)
+	text := fmt.Sprintf("has no record of the next %s, so events may be missing; the console of another node may have them", length)
+	return slices.Insert(noticed, 0, event{At: from.Unix(), Node: self, Text: text, Gap: true})
 }
 
 // member is a member's last observed state.
@@ -33,9 +63,6 @@ type member struct {
 
 // changes returns the events since the previous status and remembers the new one.
 func (r *record) changes(now time.Time, st cluster.ClusterStatus) (events []event) {
-	if len(st.Members) == 0 {
-		return nil // this node is not in a cluster
-	}
 	members, leads := make(map[string]member, len(st.Members)), false
 	for _, m := range st.Members {
 		was, known := r.Members[m.ID]
@@ -78,7 +105,7 @@ func (was member) next(now time.Time, m cluster.MemberStatus) (is member, events
 		if was.Started == 0 {
 			verb = "started"
 		}
-		events = append(events, event{At: now.Unix() - m.UptimeSeconds, Node: m.ID, Text: verb + ", version " + m.Version})
+		events = append(events, event{At: now.Unix() - m.UptimeSeconds, Node: m.ID, Text: verb + ", version " + m.Version, dated: true})
 	}
 	for _, c := range []struct {
 		was, is, bad bool

@@ -23,9 +23,12 @@ const (
 	period = info.HistoryPeriod
 	// pollDelay lets the members end an interval before they are asked for it.
 	pollDelay = 2 * tick.Idle
-	// The record is saved every savePeriod while there are commands or events, and every idleSavePeriod otherwise.
+	// The record is saved every savePeriod while there are commands, and every idleSavePeriod otherwise. Events are
+	// saved sooner, because a crash often follows them.
 	savePeriod     = time.Minute
 	idleSavePeriod = 30 * time.Minute
+	// gapMin is the least pause between two polls of one process that the events tell of. A frozen process has such.
+	gapMin = 6 * period
 )
 
 // Store keeps the record across restarts. It is called by one goroutine at a time.
@@ -43,6 +46,8 @@ type Recorder struct {
 
 	mu     sync.Mutex // Only Run's goroutine writes record, so it may read it without the lock.
 	record record
+	// resumed is set from loading a record until the first poll.
+	resumed bool
 }
 
 // record is the saved history. It holds no keys, values or commands.
@@ -54,6 +59,8 @@ type record struct {
 	Leaderless bool              `json:"leaderless"`
 	Members    map[string]member `json:"members"`
 	Cursors    map[string]cursor `json:"cursors,omitempty"`
+	// Watched is the Unix time of the last poll. It is 0 in the record of an older release.
+	Watched int64 `json:"watched_s,omitempty"`
 }
 
 // New returns a Recorder that continues the stored history. The server passes cluster.Node.ClusterDetail as status,
@@ -66,6 +73,7 @@ func New(
 		log.Warn("failed to load the console's history; starting a new one", "err", err)
 		r.record = record{}
 	}
+	r.resumed = r.record.Members != nil
 	return r
 }
 
@@ -78,16 +86,22 @@ func (r *Recorder) Run(ctx context.Context) {
 	}()
 	// The first second is left out, because a node that has just started knows no leader yet.
 	saved, active := time.Now(), false
+	var unsavedSince time.Time // is when the oldest event that is not saved was noticed
 	watch := electionWatch{leader: r.leader}
 	for running := tick.Sleep(ctx, time.Second); running; {
 		now, st := time.Now(), r.status(ctx)
 		if ctx.Err() != nil {
 			return // Cancelled requests would make members look unreachable.
 		}
-		active = r.observe(now, st) || active
-		if since := time.Since(saved); since >= idleSavePeriod || active && since >= savePeriod {
+		active = r.addSamples(now, st) || active
+		if r.addEvents(now, st) && unsavedSince.IsZero() {
+			unsavedSince = now
+		}
+		// An election needs the disk, so its events wait for its end, unless that is long in coming.
+		eventsDue := !unsavedSince.IsZero() && (!r.record.Leaderless || now.Sub(unsavedSince) >= period)
+		if since := time.Since(saved); eventsDue || since >= idleSavePeriod || active && since >= savePeriod {
 			r.save()
-			saved, active = time.Now(), false
+			saved, active, unsavedSince = time.Now(), false, time.Time{}
 		}
 		running = watch.awaitPoll(ctx, st)
 	}
@@ -122,20 +136,28 @@ func (w *electionWatch) awaitPoll(ctx context.Context, last cluster.ClusterStatu
 	return true
 }
 
-// observe adds a status to the record, and reports whether it shows commands or events.
-func (r *Recorder) observe(now time.Time, st cluster.ClusterStatus) (active bool) {
-	active = r.addSamples(now, st)
+// addEvents adds the changes that a status shows to the record, and reports whether there are any.
+func (r *Recorder) addEvents(now time.Time, st cluster.ClusterStatus) (found bool) {
+	if len(st.Members) == 0 {
+		return false // This node is not in a cluster.
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	watched := r.record.lastWatched()
 	events := r.record.changes(now, st)
+	if !watched.IsZero() && (r.resumed || now.Sub(watched) >= gapMin) {
+		events = afterGap(watched, now, st.NodeID, events)
+	}
+	r.resumed, r.record.Watched = false, now.Unix()
 	r.record.Events = newest(append(r.record.Events, events...), eventsMax)
 	maps.DeleteFunc(r.record.Cursors, func(id string, _ cursor) bool {
 		_, stays := r.record.Members[id]
 		return !stays
 	})
-	return active || len(events) > 0
+	return len(events) > 0
 }
 
+// addSamples adds the figures of a status to the record, and reports whether they show commands.
 func (r *Recorder) addSamples(now time.Time, st cluster.ClusterStatus) (active bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -76,6 +76,11 @@ func TestEvents(t *testing.T) {
 	expect("c became a voter; c was drained")
 }
 
+func (r *Recorder) observe(now time.Time, st cluster.ClusterStatus) {
+	r.addSamples(now, st)
+	r.addEvents(now, st)
+}
+
 func TestWindows(t *testing.T) {
 	var r Recorder
 	began := time.Unix(3600, 0)
@@ -117,7 +122,7 @@ func TestSavesSeldomWhileIdleAndContinuesAfterARestart(t *testing.T) {
 			t.Errorf("%d saves in ten busy minutes and at the stop", saves)
 		}
 		r, saves := run(0)
-		if minutes := len(r.record.Points[1]); saves != 1 || minutes != 21 || len(r.record.Events) != 2 {
+		if minutes := len(r.record.Points[1]); saves != 2 || minutes != 21 || len(r.record.Events) != 3 {
 			t.Errorf("after ten idle minutes more: %d saves, %d minutes, events %v", saves, minutes, r.record.Events)
 		}
 	})
@@ -204,5 +209,73 @@ func TestEveryIntervalCountsOnce(t *testing.T) {
 	}
 	if old := r.record.Points[1][0].Nodes["a"]; old.P99 != 7 {
 		t.Errorf("the stored history is gone: %+v", old)
+	}
+}
+
+// A node crashes at any moment after a failover. What it has saved must tell the failover's end, or else own up to a gap.
+func TestCrashLeavesNoSilentGap(t *testing.T) {
+	const gap = "has no record of the next"
+	for after, want := range map[time.Duration]string{
+		200 * time.Millisecond: "leads in term 2; " + gap + "; late: leads in term 3",
+		2 * time.Second:        "leads in term 2; no leader is known; leads in term 3; " + gap,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			failover := time.Now().Add(70 * time.Second)
+			view := func() cluster.ClusterStatus {
+				st := led(node("a", "leader", 1, 0))
+				if since := time.Since(failover); since > time.Second {
+					st.Term = 3
+				} else if since >= 0 {
+					st.LeaderID = ""
+				}
+				return st
+			}
+			run := func(store Store, length time.Duration) *Recorder {
+				status := func(context.Context) cluster.ClusterStatus { return view() }
+				r := New(status, func() (string, string) { return view().LeaderID, "" }, store, slog.New(slog.DiscardHandler))
+				ctx, cancel := context.WithTimeout(t.Context(), length)
+				defer cancel()
+				r.Run(ctx)
+				return r
+			}
+			disk := &crashingStore{crash: failover.Add(after)}
+			run(disk, time.Hour)
+			var got []string
+			for _, e := range run(&disk.memoryStore, time.Minute).record.Events[1:] {
+				if e.Gap {
+					e.Text = e.Text[:len(gap)]
+				} else if e.Late {
+					e.Text = "late: " + e.Text
+				}
+				got = append(got, e.Text)
+			}
+			if text := strings.Join(got, "; "); text != want {
+				t.Errorf("a crash after %s: got %q, want %q", after, text, want)
+			}
+		})
+	}
+}
+
+// crashingStore keeps nothing that is saved after the crash.
+type crashingStore struct {
+	memoryStore
+	crash time.Time
+}
+
+func (s *crashingStore) SaveHistory(v any) error {
+	if time.Now().After(s.crash) {
+		return nil
+	}
+	return s.memoryStore.SaveHistory(v)
+}
+
+func TestFrozenNodeTellsOfItsGap(t *testing.T) {
+	var r Recorder
+	began := time.Unix(3600, 0)
+	for _, after := range []time.Duration{0, period, period + time.Minute} {
+		r.observe(began.Add(after), led(node("a", "leader", 0, 0)))
+	}
+	if e := r.record.Events; len(e) != 3 || !e[2].Gap || e[2].At != 3605 || !strings.Contains(e[2].Text, " 1m0s") {
+		t.Errorf("the events are %+v", e)
 	}
 }
