@@ -21,12 +21,13 @@ func checkVerdicts(t *testing.T, p *browser.Page) {
 		const shard = (slots, more) => ({ shard: "0123456789", slots, nodes: [{ online: true }], ...more });
 		const other = (more) => ({ value: [shard("0-99"), shard("100-16383", more)] });`
 	for arguments, want := range map[string]string{
-		`{}, {}`:                                "quiet Asking",
-		`well, {}`:                              "good Healthy: 3 of 3 nodes",
-		`{ ...well, failure: "gone" }, {}`:      "bad No answer",
-		`short, {}`:                             "warn Degraded: 2 of 3 nodes",
-		`status("follower", "unreachable"), {}`: "bad No leader: 1 of 2 nodes",
-		`status(), {}`:                          "bad Not in a cluster",
+		`{}, {}`:                                 "quiet Asking",
+		`well, {}`:                               "good Healthy: 3 of 3 nodes",
+		`{ ...well, failure: "gone" }, {}`:       "bad No answer",
+		`short, {}`:                              "warn Degraded: 2 of 3 nodes",
+		`status("follower", "unreachable"), {}`:  "bad No leader: 1 of 2 nodes",
+		`status("candidate", "unreachable"), {}`: "bad No leader: 1 of 2 nodes",
+		`status(), {}`:                           "bad Not in a cluster",
 
 		`{ value: { ...well.value, problems: ["a disk is slow"] } }, {}`:     "warn Needs attention: 3 of 3 nodes",
 		`{ value: { members: [{ state: "leader", differs: ["n2"] }] } }, {}`: "bad The data of nodes differ",
@@ -43,6 +44,14 @@ func checkVerdicts(t *testing.T, p *browser.Page) {
 		`sharded(well), other({ slots: "7" })`:             "bad Slots without an owner",
 		`sharded(well), other({ slots: "7", busy: true })`: "good Healthy: 2 shards",
 		`sharded(well), other({ lost_slots: "100" })`:      "warn Shards need attention",
+
+		`{ value: { ...well.value, archive: { state: "failing" } } }, {}`:                       "warn Needs attention: 3 of 3 nodes",
+		`sharded(well), other({ health: well.value })`:                                          "good Healthy: 2 shards",
+		`sharded(well), other({ health: short.value })`:                                         "warn A shard is degraded",
+		`sharded(well), other({ untold: true })`:                                                "warn Shards need attention",
+		`sharded(well), other({ health: { ...well.value, problems: ["it is late"] } })`:         "warn Shards need attention",
+		`sharded(well), other({ health: { ...well.value, archive: { state: "failing" } } })`:    "warn Shards need attention",
+		`sharded(well), other({ health: { members: [{ state: "leader", differs: ["n2"] }] } })`: "bad The data of nodes differ",
 	} {
 		if got := p.Eval(fmt.Sprintf(`{ %s verdict(%s).join(" ") }`, makers, arguments)); got != want {
 			t.Errorf("verdict(%s) is %q, want %q", arguments, got, want)

@@ -80,6 +80,7 @@ func TestConsole(t *testing.T) {
 	logIn("", "open sesame")
 	p.Await("three nodes are well", `document.querySelectorAll(".node .chip.good").length === 3`)
 	checkVerdicts(t, p)
+	checkTables(t, p)
 
 	downloads := t.TempDir()
 	p.SaveDownloads(downloads)
@@ -149,6 +150,15 @@ func TestConsole(t *testing.T) {
 	p.Await("the key has left with its reader", `!document.getElementById("login").hidden && !document.getElementById("key-view").textContent`)
 	logIn("viewer", "look")
 	awaitShown(p, "connect", "--user viewer")
+	const pressDrain = `document.querySelector("[data-do=drain]").click()`
+	p.Eval(pressDrain + `; $("ask-yes").click()`)
+	awaitShown(p, "alert", "NOPERM")
+	p.Eval(pressDrain + `; call("api/logout", {}).then(look)`) // The login expires behind the dialog.
+	p.Await("the error and the dialog have left with their user",
+		`!$("login").hidden && !$("ask").open && !document.body.textContent.includes("NOPERM")`)
+	logIn("viewer", "look")
+	awaitShown(p, "health", "nodes")
+	p.Await("the error does not come back", `!$("alert").textContent.includes("NOPERM")`)
 	lookAtKey(p, "app:1", "visible")
 	p.Eval(`document.querySelector('nav [href="#usage"]').click()`)
 	awaitShown(p, "usage-view", "in 1 key that you may read")
@@ -240,7 +250,9 @@ func TestConsoleUndo(t *testing.T) {
 	if c.Do("GET", "k").Str != "v" {
 		t.Errorf("%s: %s", undo, output)
 	}
-	p.Eval(`signIn("out").then(() => logIn("viewer", "look"))`)
+	p.Eval(`$("logout").click()`)
+	awaitShown(p, "login-error", "logged out")
+	p.Eval(`logIn("viewer", "look")`)
 	p.Await("a viewer is refused the trail", `!mayAudit && $("audit").hidden && !$("audit-rows").textContent`)
 	p.Eval(`call("api/activity").then((reports) => { window.reports = reports })`)
 	p.Await("and gets the rest without it", `window.reports?.length === 3 && !reports.some((r) => r.audit)`)

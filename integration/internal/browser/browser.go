@@ -108,6 +108,14 @@ func (p *Page) read(from *os.File) {
 
 func (p *Page) call(method string, params any, into any) {
 	p.t.Helper()
+	if err := p.try(method, params, into); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// try returns an error if the browser refuses the call.
+func (p *Page) try(method string, params any, into any) error {
+	p.t.Helper()
 	p.lastID++
 	ask := map[string]any{"id": p.lastID, "method": method, "params": params}
 	if p.session != "" {
@@ -122,8 +130,11 @@ func (p *Page) call(method string, params any, into any) {
 	}
 	select {
 	case m, ok := <-p.responses:
-		if !ok || m.ID != p.lastID || m.Error != nil {
+		if !ok || m.ID != p.lastID {
 			p.t.Fatalf("%s: the browser answers %+v", method, m)
+		}
+		if m.Error != nil {
+			return fmt.Errorf("%s: the browser answers %+v", method, m.Error)
 		}
 		if into != nil {
 			if err := json.Unmarshal(m.Result, into); err != nil {
@@ -133,6 +144,7 @@ func (p *Page) call(method string, params any, into any) {
 	case <-time.After(timeout):
 		p.t.Fatalf("%s: no answer from the browser", method)
 	}
+	return nil
 }
 
 // Resize changes the size of the viewport.
@@ -172,7 +184,10 @@ func (p *Page) Eval(expression string) string {
 		} `json:"result"`
 		ExceptionDetails any `json:"exceptionDetails"`
 	}
-	p.call("Runtime.evaluate", map[string]any{"expression": expression, "returnByValue": true, "awaitPromise": true, "userGesture": true}, &out)
+	params := map[string]any{"expression": expression, "returnByValue": true, "awaitPromise": true, "userGesture": true}
+	if err := p.try("Runtime.evaluate", params, &out); err != nil { // The page may be loading itself anew.
+		return fmt.Sprint("exception: ", err)
+	}
 	if out.ExceptionDetails != nil {
 		return fmt.Sprint("exception: ", out.ExceptionDetails)
 	}

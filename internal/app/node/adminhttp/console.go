@@ -62,16 +62,6 @@ func (s *Server) cluster(w http.ResponseWriter, _ *http.Request, conn *respclien
 	writeJSON(w, json.RawMessage(v.Str))
 }
 
-// shards serves the status of all shards to those who may run REDOUBT STATUS. Requiring REDOUBT SHARDS would force
-// operators to let every viewer move slots.
-func (s *Server) shards(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
-	if _, err := do(conn, "REDOUBT", "STATUS"); err != nil {
-		writeError(w, err)
-		return
-	}
-	writeJSON(w, s.o.Shards(r.Context()))
-}
-
 // history serves past results of REDOUBT STATUS, and so requires permission to run that command.
 func (s *Server) history(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
 	span, err := time.ParseDuration(r.URL.Query().Get("span"))

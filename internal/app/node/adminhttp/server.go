@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/node/activity"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
@@ -33,8 +35,9 @@ type Options struct {
 	History   History
 	// Targets returns the HTTP ports of all members. It fails if the node cannot know them.
 	Targets func(ctx context.Context) ([]link.TargetGroup, error)
-	// Shards returns the status of all shards, which the console gets as JSON.
-	Shards func(ctx context.Context) any
+	// Shards returns the status of all shards, which the caller owns, and OtherShards that of the other shards' members.
+	Shards      func(ctx context.Context) slots.Status
+	OtherShards func(ctx context.Context) []shard.Members
 	// Activity asks all members, and returns reports that the caller owns.
 	Activity func() []activity.Report
 	// OpenMetrics serves the metrics and the targets without authentication, and Profiles enables pprof. Both may

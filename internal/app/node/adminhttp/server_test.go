@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/base/contract/link"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -56,7 +59,14 @@ func start(t *testing.T, lines ...string) *port {
 			}
 			return []link.TargetGroup{{Targets: []string{"a:8379"}}}, nil
 		},
-		Shards: func(context.Context) any { return "all shards" },
+		Shards: func(context.Context) slots.Status {
+			return slots.Status{Self: "all shards", Shards: []slots.ShardStatus{{WriteRefusal: `it lacks "private"`}}}
+		},
+		OtherShards: func(context.Context) []shard.Members {
+			parked := cluster.MemberStatus{ID: "n2", Problems: []string{`it has died in SET "private"`}}
+			st := cluster.ClusterStatus{Problems: []string{"the archive fails"}, Members: []cluster.MemberStatus{parked}}
+			return []shard.Members{{Shard: "told", Status: st, Told: true}, {Shard: "silent"}}
+		},
 	})
 	testenv.Must(t, err)
 	t.Cleanup(func() {

@@ -57,12 +57,26 @@ function connectedProxies(reports) {
 
 const proxyRow = (p) => make("tr", "", ...[p.host, p.hostname, p.listen, p.version].map((text) => make("td", "", text || "unknown")));
 
+// proxyNodes returns the standalone ports of the members, also of those that are down, and the members whose port is
+// unknown. One that has never told its ports is taken to have the number that all others have.
+function proxyNodes(reports, members) {
+  const serving = members.filter((m) => !m.witness && m.resp_addr);
+  const portsOf = (m) => reports.find((r) => r.node === m.id && !r.silent) || m.endpoints;
+  const tls = serving.some((m) => portsOf(m)?.tls_standalone_port), field = tls ? "tls_standalone_port" : "standalone_port";
+  const at = (m, port) => port && m.resp_addr.replace(/\d+$/, port);
+  const told = serving.filter(portsOf), numbers = new Set(told.map((m) => portsOf(m)[field]));
+  const addrs = told.map((m) => at(m, portsOf(m)[field])).filter(Boolean), unknown = [];
+  for (const m of serving.filter((m) => !portsOf(m))) {
+    const guess = numbers.size === 1 && at(m, [...numbers][0]);
+    if (guess && !addrs.includes(guess)) addrs.push(guess);
+    else unknown.push(m.id);
+  }
+  return { tls, nodes: addrs.sort().map(shellWord), unknown };
+}
+
 function showProxy(reports, members) {
-  const tls = reports.some((r) => r.tls_standalone_port), links = Math.max(0, ...reports.map((r) => r.links || 0));
-  const nodes = members.filter((m) => !m.witness && m.resp_addr).flatMap((m) => {
-    const port = reports.find((r) => r.node === m.id)?.[tls ? "tls_standalone_port" : "standalone_port"];
-    return port ? [shellWord(m.resp_addr.replace(/\d+$/, port))] : [];
-  });
+  const { tls, nodes, unknown } = proxyNodes(reports, members), links = Math.max(0, ...reports.map((r) => r.links || 0));
+  const lacking = unknown.length ? ` Add the standalone port of ${unknown.join(", ")} to --nodes; this node does not know it.` : "";
   // A proxy can reach such nodes only from their own machine, where one of them may have its default port.
   const local = members.some((m) => /^(127\.|localhost:|\[::1\]:)/.test(m.resp_addr || ""));
   const command = ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls), ...local ? ["--listen", localProxyAddr] : []];
@@ -75,31 +89,21 @@ function showProxy(reports, members) {
   update($("proxy-rows"), proxies.map(proxyRow));
   update($("proxy"), nodes.length ? [copyRow(["Proxy", command.join(" ")])] : []);
   $("proxy-hint").textContent = "Connect through the proxy, which makes the crash of a node only a pause. " + (nodes.length
-    ? `${place} Write connections of proxies: ${count(links)}.`
+    ? `${place}${lacking} Write connections of proxies: ${count(links)}.`
     : "It needs a standalone-port on every node; see docs/build/PROXY.md.");
 }
 
 // Nobody awaits refreshActivity, because a node that is down delays the answer.
 async function refreshActivity(members) {
   if (performance.now() < activityDue) return;
-  const session = token;
   activityDue = Infinity;
   try {
     const reports = await call(mayAudit ? "api/activity?audit" : "api/activity", undefined, statusTimeout);
-    if (session !== token) return;
     showAudit(reports);
     showProxy(reports, members);
   } catch (e) {
-    if (session !== token) return;
     $("audit-note").textContent = "Out of date: " + e.message;
     if (e.status === 403) mayAudit = false; // To ask again would only fill ACL LOG.
   }
   activityDue = performance.now() + activityEvery;
-}
-
-function forgetActivity() {
-  activityDue = 0;
-  mayAudit = true;
-  undone = undefined;
-  showAudit([]);
 }

@@ -77,6 +77,6 @@ function showHistory(history, span) {
   const view = { points, nodes, from, to, step, events: events.filter((e) => e.bad && e.at_s >= from && e.at_s <= to) };
   for (const chart of charts) drawChart(chart, view);
   update($("legend"), nodes.map((id, n) => make("span", "", make("i", "swatch c" + n % colours), id)));
-  update($("events"), events.map((e) => make("tr", e.bad ? "bad" : "",
-    make("td", "", when(e.at_s)), make("td", "", e.node || ""), make("td", "wide", e.text))));
+  update($("events"), events.map((e) => make("tr", e.gap ? "warn" : e.bad ? "bad" : "",
+    make("td", "", (e.late ? "by " : "") + when(e.at_s)), make("td", "", e.node || ""), make("td", "wide", e.text))));
 }

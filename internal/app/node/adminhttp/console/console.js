@@ -96,7 +96,7 @@ function stateOf(m) {
   const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.stuck && "stuck", m.disk_short && "disk full", m.disk_slow && "disk slow"].filter(Boolean);
   // A standby or a witness is what the operator has chosen. A drain is meant to end.
   const amiss = m.problems?.length || m.drained || m.disk_short || m.disk_slow || !m.voter && !m.standby;
-  const kind = !reachable(m) || m.differs ? "bad" : amiss ? "warn" : "good";
+  const kind = !serves(m) || m.differs ? "bad" : amiss ? "warn" : "good";
   return [kind, [m.state, ...notes].join(", ")];
 }
 
@@ -105,10 +105,12 @@ function showNode(m, own) {
   const c = cards.get(m.id), [kind, words] = stateOf(m), p = m.picture;
   c.chip.className = `chip ${kind}${m.state === "leader" ? " lead" : ""}`;
   c.chip.textContent = words;
-  c.list.classList.toggle("stale", !reachable(m));
-  const behind = reachable(m) ? count(m.lag) + (m.lag === 1 ? " entry" : " entries") : "?";
+  c.list.classList.toggle("stale", !responds(m));
+  const behind = responds(m) ? count(m.lag) + (m.lag === 1 ? " entry" : " entries") : "?";
   const rows = [["Address", m.resp_addr || "?"], ["Votes", m.voter ? "yes" : "no"], ["Behind", behind]];
   if (m.zone) rows.splice(1, 0, ["Zone", m.zone]);
+  const link = !own && consoleLink(m);
+  if (link) rows.splice(1, 0, ["Console", link]);
   if (p) rows.push(["Operations", count(p.ops_per_s) + " /s"], ["Memory", bytes(p.resident_bytes)], ["Clients", count(p.clients)]);
   if (m.disk_free_bytes) rows.push(["Disk free", bytes(m.disk_free_bytes)]);
   rows.push(["Version", m.version || "?"]);
@@ -127,13 +129,13 @@ function show(st) {
   $("own-shard").textContent = `Everything below is about shard ${ownShard} only.`;
   if (ownShard) refreshShards();
   refreshIndexes();
-  const members = st.members || [], pictures = members.map((m) => m.picture).filter(Boolean);
-  const leader = members.find((m) => m.state === "leader"), at = (leader || members.find((m) => m.picture))?.picture;
+  const members = st.members || [], leader = members.find((m) => m.state === "leader");
+  const source = leader || members.find((m) => m.picture);
   $("cluster").textContent = `${leader ? leader.id + " leads" : "no leader"}, term ${st.term}, ${ownShard ? "shard" : "cluster"} ${shortID(st.cluster_id)}`;
   const nodes = members.map((m) => showNode(m, m.id === st.node_id)), there = $("nodes").children;
   if (nodes.length !== there.length || nodes.some((n, i) => n !== there[i])) $("nodes").replaceChildren(...nodes);
-  if (at) showWork(pictures, at);
-  $("figures").classList.toggle("stale", !at);
+  if (source?.picture) showWork(members, source);
+  $("figures").classList.toggle("stale", !source?.picture);
   showArchive(st.archive);
   showZones(st.zones || []);
   showFeeds(st.feeds || []);
@@ -189,31 +191,45 @@ function showZones(zones) {
     make("td", "", z.name), make("td", "", z.members.join(" ")), make("td", "number", String(z.voters)), make("td", "wide", zoneCost(z)))));
 }
 
-function showWork(pictures, at) {
-  const sum = (f) => pictures.reduce((n, p) => n + f(p), 0), last = at.recent.at(-1);
+// showWork takes the figures of the data from source, which is the leader if there is one.
+function showWork(members, source) {
+  const pictures = members.map((m) => m.picture).filter(Boolean), at = source.picture, leads = source.state === "leader";
+  const sum = (f) => pictures.reduce((n, p) => n + f(p), 0), last = leads ? at.recent.at(-1) : undefined;
+  const where = leads ? "" : `, at ${source.id}`;
   $("ops").textContent = count(sum((p) => p.ops_per_s));
-  $("latency").textContent = last && last.p99_us ? micros(last.p99_us) : "–";
-  $("p50").textContent = last && last.p50_us ? `p50 ${micros(last.p50_us)}` : "no commands";
+  $("ops-note").textContent = `a second, ${pictures.length === members.length ? "all" : `${pictures.length} of ${members.length}`} nodes`;
+  $("latency").textContent = last?.p99_us ? micros(last.p99_us) : "–";
+  $("p50").textContent = last?.p50_us ? `p50 ${micros(last.p50_us)}` : leads ? "no commands" : "no leader";
   const lately = (name) => sum((p) => p.recent.reduce((n, r) => n + (r[name] || 0), 0));
   const ratio = hitRatio(lately("hits"), lately("misses"));
   $("hit-ratio").textContent = ratio === undefined ? "–" : percent(ratio);
   $("keys").textContent = count(at.keys);
-  $("expiring").textContent = count(at.expiring) + " with a TTL";
+  $("expiring").textContent = count(at.expiring) + " with a TTL" + where;
   $("memory").textContent = bytes(at.memory_bytes);
-  $("maxmemory").textContent = at.maxmemory_bytes ? "of " + bytes(at.maxmemory_bytes) : "no limit";
+  $("maxmemory").textContent = (at.maxmemory_bytes ? "of " + bytes(at.maxmemory_bytes) : "no limit") + where;
   $("clients").textContent = count(sum((p) => p.clients));
   $("blocked").textContent = count(sum((p) => p.blocked)) + " blocked";
 }
 
+const slowShown = 10; // as many of the slowest calls as of the newest
+
+// notableCalls returns the slowest calls and the newest, the slowest first.
+function notableCalls(members) {
+  const calls = members.flatMap((m) => (m.picture?.slow || []).map((s) => ({ node: m.id, ...s })));
+  const newest = calls.toSorted((a, b) => b.at_ms - a.at_ms).slice(0, slowShown);
+  return calls.toSorted((a, b) => b.us - a.us).filter((s, rank) => rank < slowShown || newest.includes(s));
+}
+
 function showSlow(members) {
-  const calls = members.flatMap((m) => (m.picture?.slow || []).map((s) => ({ node: m.id, ...s }))).sort((a, b) => b.at_ms - a.at_ms).slice(0, 20);
+  const calls = notableCalls(members), silent = members.filter((m) => !m.picture).map((m) => m.id);
   update($("slow"), calls.map((s) => make("tr", "",
     make("td", "", when(s.at_ms / 1000)), make("td", "", s.node), make("td", "number", micros(s.us)),
     make("td", "wide", ...s.args.flatMap((a) => [make("code", "arg", a), " "]), s.more_args ? "…" : ""),
     make("td", "", s.client_name ? `${s.client_name} (${s.client})` : s.client,
       s.proxy_says_client ? make("div", "quiet", "the proxy says " + s.proxy_says_client) : ""))));
   $("slow").closest("table").hidden = calls.length === 0;
-  $("no-slow").hidden = calls.length > 0;
+  $("slow-note").textContent = (calls.length ? "The slowest and the newest entries of the nodes' slow logs." : "No slow commands: see slowlog-log-slower-than.") +
+    (silent.length ? ` Those of ${silent.join(", ")} are missing.` : "");
 }
 
 // Nobody awaits refreshHistory, so that a slow answer cannot delay the status.
@@ -237,10 +253,9 @@ let looks = 0; // counts the requests for the status
 
 async function look() {
   clearTimeout(timer);
-  const session = token, number = ++looks;
-  if (!session) return;
-  // An answer that comes late must neither replace a newer one nor, after a logout, end the next session.
-  const outdated = () => session !== token || number !== looks;
+  if (!token) return;
+  const number = ++looks;
+  const outdated = () => !token || number !== looks; // An answer that comes late must not replace a newer one.
   try {
     const st = await call("api/cluster", undefined, statusTimeout);
     if (outdated()) return;
@@ -250,7 +265,7 @@ async function look() {
     refreshHistory();
   } catch (e) {
     if (outdated()) return;
-    if (e.status === 401) return signIn("");
+    if (e.status === 401) return endSession("");
     recordFailure("cluster", e);
   }
   showHealth();
@@ -278,19 +293,19 @@ async function logIn(user, password) {
   look();
 }
 
-async function signIn(why) {
+// endSession loads the page anew. So nothing of this user stays for the next, who may be allowed to see less: no key,
+// error, open dialog or answer that is still on its way.
+function endSession(why) {
   clearTimeout(timer);
   token = "";
-  sessionStorage.removeItem("token");
-  forgetKeys(); // The next user may not be allowed to see them.
-  forgetUsage();
-  showSlow([]);
-  forgetIndexes();
-  forgetActivity();
-  answers.cluster = {};
-  answers.shards = {};
-  document.title = "Redoubt";
+  sessionStorage.clear();
+  sessionStorage.setItem("why", why);
+  $("ask").close();
   $("console").hidden = true;
+  location.replace(location.pathname);
+}
+
+async function signIn(why) {
   try {
     if (!why) return await logIn("", "");
   } catch (e) {
@@ -311,13 +326,15 @@ $("login").onsubmit = async (e) => {
   }
 };
 $("logout").onclick = () => {
-  call("api/logout", {}).catch(() => {});
-  signIn("You are logged out.");
+  // With keepalive, the request outlasts the page.
+  fetch("api/logout", { method: "POST", keepalive: true, headers: { Authorization: "Bearer " + token } }).catch(() => {});
+  endSession("You are logged out.");
 };
 
 if (token) {
   $("console").hidden = false;
   look();
 } else {
-  signIn("");
+  signIn(sessionStorage.getItem("why"));
+  sessionStorage.removeItem("why");
 }

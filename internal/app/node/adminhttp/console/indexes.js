@@ -29,22 +29,15 @@ function showIndexes(list) {
 // Nobody awaits refreshIndexes, because an index that is busy or a shard that is down delays the answer.
 async function refreshIndexes() {
   if (performance.now() < indexesDue) return;
-  const session = token;
   indexesDue = Infinity;
   try {
     const list = await call("api/indexes");
-    if (session !== token) return;
     showIndexes(list);
     $("index-rows").classList.remove("stale");
   } catch (e) {
-    if (session !== token || e.status === 403) return; // To ask again would only fill ACL LOG.
+    if (e.status === 403) return; // To ask again would only fill ACL LOG.
     $("index-note").textContent = "out of date: " + e.message;
     $("index-rows").classList.add("stale");
   }
   indexesDue = performance.now() + indexesEvery;
-}
-
-function forgetIndexes() {
-  indexesDue = 0;
-  showIndexes({ total: 0, indexes: [] });
 }

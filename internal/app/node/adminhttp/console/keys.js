@@ -56,7 +56,7 @@ async function showKey(key, db) {
     return v.type !== "none";
   } catch (err) {
     const moved = explainMoved(err.message);
-    place.replaceChildren(make("p", moved ? "" : "bad", moved || err.message));
+    place.replaceChildren(moved ? make("p", "", ...moved) : make("p", "bad", err.message));
     return false;
   }
 }
@@ -106,9 +106,3 @@ $("key-form").onsubmit = async (e) => {
   const shown = showKey(name, db), place = $("key-view").firstChild;
   if (!await shown && /[*?[]/.test(name) && place.isConnected) findKeys(name, db);
 };
-
-function forgetKeys() {
-  $("key-view").replaceChildren();
-  $("key-list").replaceChildren();
-  $("key-form").reset();
-}

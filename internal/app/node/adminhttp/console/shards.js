@@ -23,12 +23,35 @@ function briefRanges(text) {
 const shardColour = (id) => "c" + knownShards.findIndex((s) => s.shard === id) % colours;
 const shardName = (id) => make("span", "", make("i", "swatch " + shardColour(id)), make("code", "", shortID(id)));
 
+// Another shard has as its health what its leader has told of its members, in the form of this shard's status. If the
+// leader has not, the shard is untold.
+const dataDiffer = (s) => Boolean(s.health?.members.some((m) => m.differs));
+const degraded = (s) => s.nodes.some((n) => !n.online) || Boolean(s.health?.members.some((m) => !serves(m)));
+const shardConsole = (s, node, label) => consoleLink(s.health?.members.find((m) => m.id === node?.name), label);
+
+// memberProblems leaves out those of this shard, which the page has at its top.
+function memberProblems(s) {
+  if (s.health) return clusterProblems(s.health);
+  if (!s.untold) return [];
+  const down = s.nodes.filter((n) => !n.online).map((n) => `${n.name} at ${n.resp_addr} does not answer: check its machine, its network and its log, and start it.`);
+  return [...down, "Its leader has not told how its nodes are, as an older release cannot. Run redoubt cluster status at one of them."];
+}
+
+function unavailability(s) {
+  const nodes = s.nodes.map((n) => `${n.name} at ${n.resp_addr}`).join(", ");
+  return s.error.split(": ").at(-1) + "." + (nodes && ` Its nodes are ${nodes}: start those that are down, or see docs/operate/DISASTER.md.`);
+}
+
 function shardState(s) {
   if (s.error) return ["bad", "unavailable"];
   if (s.removed) return ["warn", "removed"];
   if (s.fenced) return ["bad", "fenced"];
   if (s.write_refusal) return ["bad", "refuses writes"];
-  return s.nodes.every((n) => n.online) ? ["good", "ok"] : ["warn", "degraded"];
+  if (dataDiffer(s)) return ["bad", "data differ"];
+  if (degraded(s)) return ["warn", "degraded"];
+  if (s.untold) return ["warn", "unknown"];
+  const status = s.own ? answers.cluster.value : s.health;
+  return status && clusterProblems(status).length > 0 ? ["warn", "needs attention"] : ["good", "ok"];
 }
 
 // The shards answer at different moments, so their slots add up only while none is moving.
@@ -41,10 +64,11 @@ function shardProblems(shards) {
   const out = [];
   for (const s of shards) {
     const name = "Shard " + shortID(s.shard), awaited = s.waiting_for?.map(shortID).join(", ") || "all other shards";
-    if (s.error) out.push(`${name} is unavailable: ${s.error.split(": ").at(-1)}.`);
+    if (s.error) out.push(`${name} is unavailable: ${unavailability(s)}`);
     else if (s.removed) out.push(`${name} was removed from the cluster. Its nodes can be stopped.`);
     else if (s.fenced) out.push(`${name} is fenced and serves no keys until it hears from ${awaited}. See docs/operate/DISASTER.md.`);
-    else if (s.write_refusal) out.unshift(`${name}: ${s.write_refusal}.`);
+    else if (s.write_refusal && !s.health?.problems?.includes(s.write_refusal)) out.unshift(`${name}: ${s.write_refusal}.`);
+    if (!s.error && !s.removed) out.push(...memberProblems(s).map((text) => `${name}: ${text}`));
     if (s.lost_slots) out.push(`${name} took over slots ${briefRanges(s.lost_slots)} without their keys, which were lost.`);
   }
   const orphans = orphanSlots(shards);
@@ -69,13 +93,14 @@ function showSlotMap(shards, pending) {
   $("slot-note").textContent = pending.length ? "underlined slots are moving" : "";
 }
 
-function shardRow(s, self) {
+function shardRow(s) {
   const [kind, state] = shardState(s), live = (text) => s.error ? "–" : text;
+  const leader = s.nodes.find((n) => n.leader), link = shardConsole(s, leader, "console");
   const nodes = make("td", "number", live(`${s.nodes.filter((n) => n.online).length} of ${s.nodes.length}`));
   nodes.title = s.nodes.map((n) => `${n.name} at ${n.resp_addr}${n.online ? "" : " (down)"}`).join("\n");
   return make("tr", "",
-    make("td", "", shardName(s.shard), make("span", "quiet", s.shard === self ? " this shard" : "")),
-    make("td", "", make("span", "chip " + kind, state)), make("td", "address", live(s.nodes.find((n) => n.leader)?.resp_addr || "–")), nodes,
+    make("td", "", shardName(s.shard), make("span", "quiet", s.own ? " this shard" : "")),
+    make("td", "", make("span", "chip " + kind, state)), make("td", "address", live(leader?.resp_addr || "–"), ...link ? [" ", link] : []), nodes,
     make("td", "number", live(count(s.keys))),
     make("td", "number", live(bytes(s.memory_bytes) + (s.max_memory_bytes ? " of " + bytes(s.max_memory_bytes) : ""))),
     make("td", "number", count(slotsIn(s.slots))), make("td", "quiet", briefRanges(s.slots)));
@@ -98,7 +123,10 @@ function migrationRow(m) {
 }
 
 function showShards(st) {
-  const shards = knownShards = st.shards.map((s) => ({ ...s, nodes: s.nodes || [] }));
+  const shards = knownShards = st.shards.map((s) => {
+    const own = s.shard === st.self, health = st.health[s.shard];
+    return { ...s, nodes: s.nodes || [], own, health, untold: !own && !health };
+  });
   const migrations = shards.flatMap((s) => s.migrations || []).sort((a, b) => b.updated_at_ms - a.updated_at_ms);
   const pending = migrations.filter((m) => !ended(m)).sort((a, b) => a.created_at_ms - b.created_at_ms);
   const members = shards.filter((s) => !s.removed), serving = members.filter((s) => !s.error && !s.fenced);
@@ -106,7 +134,7 @@ function showShards(st) {
   $("shard-totals").textContent = `${serving.length} of ${members.length} serving, with ${count(sum((s) => s.keys))} keys in ${bytes(sum((s) => s.memory_bytes))}`;
   $("shard-alert").textContent = shardProblems(shards).join("\n");
   showSlotMap(shards, pending);
-  update($("shard-rows"), [...shards].sort((a, b) => lowest(a) - lowest(b)).map((s) => shardRow(s, st.self)));
+  update($("shard-rows"), [...shards].sort((a, b) => lowest(a) - lowest(b)).map((s) => shardRow(s)));
   update($("migrations"), [...pending, ...migrations.filter(ended).slice(0, endedShownMax)].map(migrationRow));
   $("migrations").closest("div").hidden = migrations.length === 0;
 }
@@ -126,14 +154,17 @@ async function refreshShards() {
   if (token) showHealth();
 }
 
-// explainMoved describes a redirection, or returns "" for any other error. The console does not follow it, because a
-// login is valid only at the node that has checked it.
+// explainMoved returns the parts of a paragraph about a redirection, or nothing for any other error. The console does
+// not follow it, because a login is valid only at the node that has checked it.
 function explainMoved(error) {
   const slot = /^MOVED (\d+) /.exec(error)?.[1];
   // The address in the reply may be only the next hop, such as this shard's leader.
   const owner = slot && knownShards.find((s) => ranges(s.slots).some(([first, last]) => first <= slot && slot <= last));
-  if (!owner) return "";
+  if (!owner) return;
   const leader = !owner.error && owner.nodes.find((n) => n.leader);
-  return `This key belongs to slot ${slot} of shard ${shortID(owner.shard)}` +
-    (leader ? `. Look it up in the console of the node at ${leader.resp_addr}.` : ", which is unavailable.");
+  const fact = `This key belongs to slot ${slot} of shard ${shortID(owner.shard)}`;
+  if (!leader) return [fact + ", which is unavailable."];
+  const link = [leader, ...owner.nodes.filter((n) => n.online)].map((n) => shardConsole(owner, n)).find(Boolean);
+  if (link) return [fact + ". Look it up in the console at ", link, "."];
+  return [`${fact}, of which no console is known. Its leader serves Redis clients at ${leader.resp_addr}.`];
 }

@@ -37,6 +37,12 @@ function make(tag, className, ...inner) {
   return e;
 }
 
+// consoleLink returns a link to the console of a member, or nothing if the member has told of none that others reach.
+function consoleLink(member, label) {
+  const url = member?.endpoints?.http;
+  if (/^https?:\/\//.test(url)) return Object.assign(make("a", "", label ?? new URL(url).host), { href: url });
+}
+
 // update replaces an element's children only where they differ, so that selection and focus outlast a refresh.
 function update(place, children) {
   const same = children.length === place.children.length && children.every((c, i) => c.isEqualNode(place.children[i]));

@@ -7,7 +7,7 @@ const shellWord = (s) => /^[\w.:@-]+$/.test(s) ? s : `'${s.replaceAll("'", "'\\'
 // connectLines are pairs of a label and a text to copy. None has the password.
 function connectLines(members, user) {
   const serving = members.filter((m) => !m.witness && m.resp_addr);
-  const target = serving.find((m) => m.state === "leader") || serving.find(reachable);
+  const target = serving.find((m) => m.state === "leader") || serving.find(serves) || serving.find(responds);
   if (!target) return [];
   const settings = [target, ...members].find((m) => m.picture?.master_name)?.picture || {};
   const colon = target.resp_addr.lastIndexOf(":"), port = target.resp_addr.slice(colon + 1);

@@ -74,5 +74,3 @@ $("usage-all").onclick = () => measureUsage({ all: true });
 addEventListener("click", (e) => {
   if (e.target.hash === "#usage" && !$("usage-view").firstChild) $("usage-sample").click();
 });
-
-const forgetUsage = () => $("usage-view").replaceChildren();
