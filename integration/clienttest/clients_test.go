@@ -4,11 +4,14 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
 
+	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/contract/initusers"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -25,11 +28,15 @@ func programs() []program {
 	}
 }
 
-// TestClients runs the programs on a cluster, all at once.
+// TestClients runs the programs on a cluster, all at once, with the permissions that init gives to applications.
 func TestClients(t *testing.T) {
 	prepare(t)
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	admin := c.Leader().Dial()
+	talk.SendAll(t, admin, strings.Fields("ACL SETUSER admin on >secret ~* &* +@all"), strings.Fields("AUTH admin secret"),
+		strings.Fields("ACL SETUSER default reset on nopass "+initusers.AppRules))
 	runAll(t, c.Addrs())
+	talk.SendAll(t, admin, strings.Fields("ACL SETUSER default +@all")) // The final checks of the cluster need that.
 }
 
 // TestClientsOnRedis validates the programs' expectations against real Redis.
