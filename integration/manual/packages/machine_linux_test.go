@@ -36,7 +36,7 @@ func skipWithoutMachines(t *testing.T) {
 	if os.Getuid() != 0 {
 		testenv.Skipf(t, "needs root")
 	}
-	for _, program := range []string{"dpkg", "rpm", "ip", "nsenter", "setpriv", "sudo", "redis-cli", "/usr/bin/python3"} {
+	for _, program := range []string{"dpkg", "rpm", "ip", "nsenter", "setpriv", "sudo", "redis-cli", "/usr/bin/python3", "/usr/sbin/sshd", "ssh-keygen"} {
 		if _, err := exec.LookPath(program); err != nil {
 			testenv.Skipf(t, "%v", err)
 		}
