@@ -174,6 +174,8 @@ func testRolloutWithShards(t *testing.T, s *site) {
 	s.app.must("redis-cli --user app SET a 1; redis-cli --user app SET b 2")
 	check := s.writeMeanwhile()
 	testenv.Contains(t, s.laptop.must("! redoubt rotate ca --yes"), "one --dir for each", "nothing was changed")
+	testenv.Contains(t, s.laptop.must("redoubt init --proxies '' && ! redoubt rotate ca"+both), "proxies run on 10.0.0.7")
+	s.laptop.must("redoubt init --proxies 10.0.0.7")
 	for _, secret := range []string{"ca", "nodes", "admin --cut-off-clients"} {
 		s.laptop.must("redoubt rotate " + secret + both)
 	}

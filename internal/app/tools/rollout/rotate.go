@@ -2,12 +2,15 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/addresslist"
 	"github.com/redoubtdb/redoubt/internal/app/tools/passworduse"
 	"github.com/redoubtdb/redoubt/internal/app/tools/provision"
 	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
@@ -55,7 +58,7 @@ func (r *Run) rotateAuthority(ctx context.Context) error {
 		return mark(true)
 	})}
 	clients := step{fmt.Sprintf("clients that use no proxy, such as Prometheus, must now get the new %s/ca.crt", first.Dir),
-		func(context.Context) error { return r.confirm() }}
+		r.awaitOtherClients}
 	renew := step{"give each node a certificate from the new authority", inEach((*provision.Folder).RenewFromNewAuthority)}
 	drop := step{"stop trusting the former authority", inEach((*provision.Folder).DropAuthority)}
 	steps := []step{trust, clients, renew, drop}
@@ -70,6 +73,35 @@ func (r *Run) rotateAuthority(ctx context.Context) error {
 	}
 	r.UI.Printf("the cluster has its new authority")
 	return mark(false)
+}
+
+// awaitOtherClients leaves the time to the operator. Unlike other clients, a proxy that no folder names can be seen, so
+// --yes does not cut that off.
+func (r *Run) awaitOtherClients(ctx context.Context) error {
+	a, err := r.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	st, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return err
+	}
+	var named, connected []string
+	for _, f := range r.Folders {
+		named = append(named, f.Proxies...)
+	}
+	for _, proxy := range addresslist.Proxies(ctx, a, st) {
+		connected = append(connected, proxy.Host)
+	}
+	distinct := func(hosts []string) []string { return slices.Compact(slices.Sorted(slices.Values(hosts))) }
+	if connected = distinct(connected); len(connected) > len(distinct(named)) {
+		text := "proxies run on " + strings.Join(connected, ", ") + `, and "redoubt init --proxies" has not named all of these`
+		if r.Yes {
+			return errors.New(text + "; name them, or give them ca.crt yourself and leave out --yes")
+		}
+		r.UI.Warnf("%s; the others need ca.crt too", text)
+	}
+	return r.confirm()
 }
 
 // checkOneAuthority fails if a machine has kept authorities of its own, which may include the former one.
