@@ -63,7 +63,7 @@ type cell struct {
 }
 
 // needNoCluster has the commands that take no address of a cluster to read or change. Their subcommands are included.
-var needNoCluster = []string{"server", "dev", "cert", "init", "install", "inspect", "reset-admin", "backup verify", "version", "man"}
+var needNoCluster = []string{"server", "dev", "cert", "init", "install", "apply", "rotate", "rebuild", "inspect", "reset-admin", "backup verify", "version", "man"}
 
 // onlyGroup has the commands that do nothing but list their subcommands.
 var onlyGroup = []string{"", "cluster", "archive", "feed"}

@@ -216,7 +216,7 @@ func (j *Join) leave(ctx context.Context, own *cluster.ClusterStatus, targets []
 			continue
 		}
 		if t.size() > 0 && !t.led() {
-			return clusterclient.NoLeaderError(t.status)
+			return fmt.Errorf("%s, and stays there because at %s %w", alone, t.addr, clusterclient.NoLeaderError(t.status))
 		}
 		_, failure = j.Node.Do(ctx, j.Node.Addr, "REDOUBT", "ADMIN", clusterclient.OpLeaveUnused, t.addr)
 		if !errors.As(failure, new(*clusterclient.Refusal)) { // The node may stop before it has replied.
