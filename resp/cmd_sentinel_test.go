@@ -94,6 +94,7 @@ func TestSentinelEvents(t *testing.T) {
 	all, one, some := s.dial(), s.dial(), s.dial()
 	do(t, all, "PSUBSCRIBE", "*")
 	do(t, one, "SUBSCRIBE", "+switch-master")
+	do(t, s.dial(), "PUBLISH", "+switch-master", "mymaster 10.0.0.1 6379 10.0.0.66 6379") // No subscriber may get a forged one.
 	do(t, some, "PSUBSCRIBE", "+s[lw]*")
 	f.await(t, "who leads has been seen", func(f *fakeRoles) bool { return f.polls > 1 })
 	f.set(func(f *fakeRoles) { f.leader, f.node.LeaderID, f.node.Term = "127.0.0.1:3", "n3", 4 })

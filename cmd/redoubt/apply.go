@@ -30,7 +30,7 @@ func (o *rolloutFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	f.StringArrayVar(&o.dirs, "dir", []string{provision.DefaultDir}, "the `folder` of redoubt init; repeat it for each shard")
 	f.StringVar(&o.ssh, "ssh", "ssh", "`command` that logs in, with options such as \"ssh -l admin\"")
 	f.BoolVar(&o.Yes, "yes", false, "do not ask for confirmation")
-	f.BoolVar(&o.DryRun, "dry-run", false, "show the plan, but change nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "show the plan, but change no machine")
 	f.DurationVar(&o.Patience, "patience", 10*time.Minute, "how long to wait for a node to catch up, or for a password to go out of use")
 	return cmd
 }
@@ -70,7 +70,9 @@ func (o *rolloutFlags) runAndCheck(cmd *cobra.Command, work func() error) error 
 	if err != nil {
 		return err
 	}
-	return checkProduction(cmd, a, clusteradmin.Check{Patience: min(checkPatience, o.Patience), Except: o.except})
+	patience := min(checkPatience, o.Patience)
+	o.UI.Printf("running the production check, which gives an item up to %s to pass", patience.String())
+	return checkProduction(cmd, a, clusteradmin.Check{Patience: patience, Except: o.except})
 }
 
 func applyCommand() *cobra.Command {
@@ -163,6 +165,7 @@ give ca.crt to the clients that use no proxy. With --yes it does not wait for th
 			case -1:
 				return fmt.Errorf("there is no secret %q; give one of %s", args[0], strings.Join(names, ", "))
 			case 0:
+				o.LeaveProxies = rotation.CutOff
 				return o.run(cmd, func() error { return o.RotateAuthority(cmd.Context()) })
 			default:
 				return o.run(cmd, func() error { return o.RotateSecret(cmd.Context(), provision.Secrets[i-1], rotation) })
@@ -170,6 +173,7 @@ give ca.crt to the clients that use no proxy. With --yes it does not wait for th
 		},
 	})
 	cmd.Flags().DurationVar(&rotation.Unused, "unused-for", time.Minute, "how long a former password must have been out of use")
-	cmd.Flags().BoolVar(&rotation.CutOff, "cut-off-clients", false, "remove the former passwords at once, as after a leak")
+	cmd.Flags().BoolVar(&rotation.CutOff, "cut-off-clients", false,
+		"remove the former passwords at once, as after a leak; for ca, go on although the folder does not name all proxies")
 	return cmd
 }

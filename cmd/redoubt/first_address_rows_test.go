@@ -36,7 +36,7 @@ var dataStages = []stage{{
 	{line: "diff --keys data:* $BACKUP redis://$LIST", shows: prints("2 equal, 0 different")},
 	{line: "feed tail changes --until-caught-up", shows: prints("fed:late")},
 	{line: "top --once", shows: prints("n1", "n2")},
-	{line: "cluster acl passwords", shows: prints("password")},
+	{line: "cluster acl passwords", shows: prints("n1", "n2")},
 	{line: "archive status", shows: namesCluster},
 	{line: "archive search --keys data:*", shows: prints("late-value")},
 	{line: "archive history data:late", shows: prints("late-value")},

@@ -12,7 +12,7 @@ type Configuration struct {
 	Password *string `json:"password,omitempty"`
 	// Settings lacks those of which each node had its own value.
 	Settings map[string]Setting `json:"settings,omitempty"`
-	Feeds []Feed `json:"feeds,omitempty"`
+	Feeds    []Feed             `json:"feeds,omitempty"`
 	// Differences names the users, settings and feeds in which the shards of a merged backup differed. The backup has
 	// those of the first shard that had them, and Meta.Shards the others.
 	Differences []string `json:"differences,omitempty"`

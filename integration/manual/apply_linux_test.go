@@ -128,7 +128,8 @@ func TestPageRebuild(t *testing.T) { withSite(t, testPageRebuild) }
 func testPageRebuild(t *testing.T, s *site) {
 	s.laptop.must("redoubt cluster acl setuser shop on '>a-password-of-the-shop' '~*' +@read && redoubt cluster config set maxmemory 800mb")
 	s.awaitArchive()
-	testenv.Contains(t, s.laptop.must("! redoubt rebuild --yes"), "still has a node's data", "nothing was changed")
+	testenv.Contains(t, s.laptop.must("! redoubt rebuild --yes"), "runs, and has a leader", "nothing was changed")
+	s.checkRebuildSparesALivingCluster()
 	isBack := func(greeting string) {
 		t.Helper()
 		testenv.Contains(t, s.app.must("REDISCLI_AUTH=a-password-of-the-shop redis-cli --user shop GET greeting"), greeting)
@@ -141,6 +142,7 @@ func testPageRebuild(t *testing.T, s *site) {
 		s.follow("```\nall$ sudo " + step + "\n```")
 	}
 	testenv.Contains(t, s.laptop.must("! redoubt apply --yes"), "redoubt rebuild", "nothing was changed")
+	s.app.must("rm stop")
 	s.app.start("(echo asking; until [ -e stop ]; do timeout 2 redis-cli --user app EXISTS greeting; sleep 0.05; done)", "asking")
 	s.killedAtEachStep("redoubt rebuild --yes")
 	if replies := s.app.must("touch stop; wait $!; cat $log"); strings.Contains(replies, "\n0\n") {
@@ -161,6 +163,26 @@ func testPageRebuild(t *testing.T, s *site) {
 	}
 	s.followSection(machinesPage, "After the loss of all nodes", "When a removed node comes back")
 	isBack("newer")
+}
+
+// checkRebuildSparesALivingCluster cuts the laptop off from the nodes. The new servers notice the cluster by its port, and
+// if they are cut off too, by its archive.
+func (s *site) checkRebuildSparesALivingCluster() {
+	const rebuild = "! redoubt rebuild 10.0.0.{4,5,6} --yes --package redoubt_*.deb"
+	route := func(verb string, machines ...*machine) {
+		for _, m := range machines {
+			m.must("sudo ip route " + verb + " unreachable 10.0.0.0/30")
+		}
+	}
+	check := s.writeMeanwhile()
+	route("add", s.laptop)
+	testenv.Contains(s.t, s.laptop.must(rebuild), "a node still runs on 10.0.0.1", "nothing was changed")
+	route("add", s.servers[3:]...)
+	testenv.Contains(s.t, s.laptop.must("redoubt init --proxies '' && "+rebuild), "the archive still grows")
+	route("del", append(s.servers[3:6:6], s.laptop)...)
+	s.laptop.must("redoubt init --proxies 10.0.0.7")
+	check()
+	s.awaitArchive()
 }
 
 func TestRolloutWithShards(t *testing.T) { withSite(t, testRolloutWithShards) }

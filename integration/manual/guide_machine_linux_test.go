@@ -227,7 +227,7 @@ func buildPackage(t *testing.T) string {
 	}
 	testenv.WriteFile(t, filepath.Join(dir, "root/DEBIAN/conffiles"), configFiles)
 	testenv.WriteFile(t, filepath.Join(dir, "root/DEBIAN/control"),
-		"Package: redoubt\nVersion: 0\nArchitecture: all\nMaintainer: none\nDescription: under test\n")
+		"Package: redoubt\nVersion: 99\nArchitecture: all\nMaintainer: none\nDescription: under test\n")
 	script += "chmod 755 $1/root $1/root/DEBIAN; dpkg-deb -Znone --build $1/root $1/redoubt.deb\n"
 	if out, err := exec.Command("sh", "-c", script, "sh", dir, testcluster.Binary(t)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

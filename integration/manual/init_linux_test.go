@@ -115,6 +115,8 @@ func TestApplyWithHostNames(t *testing.T) {
 	testenv.Contains(t, first.must(applyPackage), "the machines match the folder; nothing was changed")
 	testenv.Contains(t, first.must(`REDISCLI_AUTH=$(cat redoubt-cluster/secrets/app-password) redis-cli --user app SET a b`), "OK")
 	servers[1].checkNoSecretLiesAbout()
+	first.must("dpkg-deb -R redoubt_*.deb tree && sed -i 's/^Version.*/Version: 1.2.0/' tree/DEBIAN/control && dpkg-deb -Znone -b tree old.deb")
+	testenv.Contains(t, first.must("! redoubt apply --yes --package old.deb"), "the package has release 1.2.0, but the upgrade to")
 	first.must(". redoubt-cluster/env")
 
 	const again = "sudo redoubt install redoubt-cluster/db1.node --start"

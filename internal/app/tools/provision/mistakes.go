@@ -69,6 +69,7 @@ func (o *Init) warnOfEarlierMistakes(ui *terminal.UI, former, p *plan) {
 		}
 	}
 	switch {
+	case p.Cluster != "": // The cluster was seen to run, so its first hosts were right.
 	case lacksUnit(p.MaxMemory): // Release 1.1.0 took "gb" in "--maxmemory 4 gb" for a host.
 		ui.Warnf("maxmemory is only %s bytes, so an earlier run may have taken its unit for a host. %s", p.MaxMemory, o.startAgain(p))
 	case o.omitsFounders(former):

@@ -13,7 +13,7 @@ const DefaultDir = "redoubt-cluster"
 
 const nextSteps = `%[1]s has the cluster's secrets. Keep it safe, for further nodes and renewals.
 
-To make the machines match it, run:
+To make the machines match it, run this, and add --package FILE if any of them lacks Redoubt:
   redoubt apply%[2]s
 
 The console is at https://%[3]s, and the administrator's password is in %[1]s/%[4]s.`

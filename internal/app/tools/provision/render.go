@@ -13,10 +13,9 @@ import (
 )
 
 const (
-	clientPort     = "6379"
-	standalonePort = "6390"
-	consolePort    = "8379"
-	proxyUser      = "proxy"
+	clientPort  = "6379"
+	consolePort = "8379"
+	proxyUser   = "proxy"
 
 	proxyMetricsAddr = "127.0.0.1:9122"
 	proxyMetricsFlag = " --http " + proxyMetricsAddr
@@ -32,6 +31,9 @@ var withChoice = strings.NewReplacer("\ndir "+dataDir+"\n", "\ndir "+dataDir+`
 initial-keep-settings yes
 `).Replace
 
+// StandalonePort is the port of the nodes to which the proxies connect.
+const StandalonePort = "6390"
+
 const nodeTemplate = `# Written by "redoubt init", and yours to edit. "redoubt server --help" lists the settings.
 %s
 dir ` + dataDir + `
@@ -40,7 +42,7 @@ dir ` + dataDir + `
 bind auto
 port 0
 tls-port ` + clientPort + `
-tls-standalone-port ` + standalonePort + `
+tls-standalone-port ` + StandalonePort + `
 requirepass %s
 # The proxies log in as this user, which has no permissions.
 user ` + proxyUser + ` on #%x
@@ -126,7 +128,7 @@ func (p *plan) stamp() string {
 
 func (p *plan) proxyBundle(s sources) bundle {
 	return bundle{
-		proxyConf: fmt.Sprintf(proxyTemplate, p.stamp(), addresses(p.Hosts, standalonePort, ",")),
+		proxyConf: fmt.Sprintf(proxyTemplate, p.stamp(), addresses(p.Hosts, StandalonePort, ",")),
 		proxyCA:   s[caCert],
 		proxyPass: proxyPasswordFile(s[proxySecret]),
 	}

@@ -53,6 +53,9 @@ func (s service) hasProcess() bool { return strings.HasPrefix(s.state, "activ") 
 
 func (m *machine) hasData() bool { return m.identity.ClusterID != "" || m.identity.HasState }
 
+// hasNodeFiles is also true after a purge of the package, which leaves the mark.
+func (m *machine) hasNodeFiles() bool { return m.files[nodeSettings] != "" || m.hasMark }
+
 // surveyScript needs no program of ours, because a machine may have none yet, or that of the last release.
 const surveyScript = `for unit in ` + nodeUnit + ` ` + proxyUnit + `; do
 	echo "$unit $(systemctl is-active $unit 2>/dev/null)"
@@ -183,16 +186,18 @@ type packageFile struct {
 	name, digest string
 	data         []byte
 	// installer takes the file's path. It replaces any version, and keeps the machine's settings without a question.
-	installer string
+	// reader takes the path too, and prints the package's version.
+	installer, reader string
 }
 
-var installers = map[string]string{
-	".deb": "DEBIAN_FRONTEND=noninteractive dpkg --force-confold --install",
-	".rpm": "rpm --upgrade --replacepkgs --oldpackage",
+var packageKinds = map[string]packageFile{
+	".deb": {installer: "DEBIAN_FRONTEND=noninteractive dpkg --force-confold --install", reader: "dpkg-deb --show --showformat '${Version}'"},
+	".rpm": {installer: "rpm --upgrade --replacepkgs --oldpackage", reader: "rpm --query --queryformat '%{VERSION}' --package"},
 }
 
 func readPackage(path string) (*packageFile, error) {
-	p := &packageFile{name: filepath.Base(path), installer: installers[filepath.Ext(path)]}
+	p := new(packageKinds[filepath.Ext(path)])
+	p.name = filepath.Base(path)
 	if p.installer == "" {
 		return nil, fmt.Errorf("--package takes a .deb or .rpm file, but got %s", path)
 	}
@@ -202,15 +207,20 @@ func readPackage(path string) (*packageFile, error) {
 	return p, err
 }
 
-func (m *machine) installPackage(p *packageFile) error {
+// installPackage refuses a release before releaseMin, which is one such as "1.3", or empty.
+func (m *machine) installPackage(p *packageFile, releaseMin string) error {
 	script := fmt.Sprintf(`file=$(mktemp /var/tmp/redoubt.XXXXXX); trap 'rm -f "$file"' EXIT
 cat >"$file"
 [ "$(sha256sum <"$file")" = "%[1]s  -" ] || { echo "the package has not arrived whole"; exit 1; }
+version=$(%[5]s "$file"); least=%[6]s
+printf '%%s\n' "$least" "$version" | sort -C -V ||
+	{ echo "the package has release $version, but the upgrade to $least is final; see docs/operate/UPGRADING.md"; exit 1; }
 %[2]s
 %[3]s "$file"
 /usr/bin/redoubt version
 mkdir -p %[4]s; echo "%[1]s $(sha256sum </usr/bin/redoubt)" >%[4]s/package`,
-		p.digest, noteRestartIfRunning(nodeUnit)+noteRestartIfRunning(proxyUnit), p.installer, notesDir)
+		p.digest, noteRestartIfRunning(nodeUnit)+noteRestartIfRunning(proxyUnit), p.installer, notesDir,
+		p.reader, terminal.ShellQuote(releaseMin))
 	_, err := m.do(script, p.data)
 	return err
 }

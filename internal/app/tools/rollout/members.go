@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -103,6 +104,7 @@ func (p *planner) checkLogin(ctx context.Context) error {
 		st, err := statusAt(ctx, p.folder, m.host)
 		if err == nil {
 			p.warnOfStrangers(st)
+			p.releaseMin = finalRelease(st)
 			return nil
 		}
 		// A node whose certificate has expired is out of reach until its renewal.
@@ -111,6 +113,18 @@ func (p *planner) checkLogin(ctx context.Context) error {
 		}
 	}
 	return explainLogin(p.folder, failure)
+}
+
+var releaseNumber = regexp.MustCompile(`^\d+\.\d+`)
+
+// finalRelease returns the release of a member whose build has the cluster's level. No earlier release has that level.
+func finalRelease(st *cluster.ClusterStatus) string {
+	for _, m := range st.Members {
+		if m.Level == st.Level {
+			return releaseNumber.FindString(m.Version)
+		}
+	}
+	return ""
 }
 
 func (p *planner) warnOfStrangers(st *cluster.ClusterStatus) {

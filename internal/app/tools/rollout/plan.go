@@ -30,6 +30,8 @@ type planner struct {
 	// nodes and proxies say what the machines lack, as far as no step that is planned so far brings it.
 	nodes, proxies map[*machine]*provision.Difference
 	steps          []step
+	// releaseMin is the release, such as "1.3", from which the cluster cannot go back, or "" if none was seen.
+	releaseMin string
 }
 
 func (p *planner) add(do func(context.Context) error, format string, args ...any) {
@@ -158,7 +160,7 @@ func (p *planner) takePackage(m *machine) func(context.Context) error {
 	}
 	m.packageDigest, m.version = p.pack.digest, p.pack.name
 	m.node.isDue, m.proxy.isDue = m.node.isDue || m.node.hasProcess(), m.proxy.isDue || m.proxy.hasProcess()
-	return func(context.Context) error { return m.installPackage(p.pack) }
+	return func(context.Context) error { return m.installPackage(p.pack, p.releaseMin) }
 }
 
 func (p *planner) planPackage(m *machine) {
@@ -264,7 +266,11 @@ func (p *planner) roll(ctx context.Context, due []*machine, changes map[*machine
 				return errors.Join(err, clusteradmin.Perform(ctx, a, cluster.OpUndrain, member.ID))
 			}
 		}
-		return m.doQuietly(explainFailure("systemctl restart "+nodeUnit, nodeUnit))
+		err := m.doQuietly(explainFailure("systemctl restart "+nodeUnit, nodeUnit))
+		if err != nil && p.pack != nil {
+			err = fmt.Errorf("%w\nif the package is at fault, name one that works in --package", err)
+		}
+		return err
 	}
 	err = restart.Run(ctx, a)
 	for _, m := range begun[:len(restart.Done)] {

@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/app/tools/provision"
+	"github.com/redoubtdb/redoubt/internal/base/process/tick"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
@@ -23,7 +27,7 @@ type Rebuild struct {
 
 // setAside moves the files of a node that has no data out of the way. They would let it begin a cluster that serves at
 // once, or keep it from beginning any. The settings go last, because they show that this is still to be done.
-const setAside = `systemctl disable --now ` + nodeUnit + `
+const setAside = `if [ -x /usr/bin/redoubt ]; then systemctl disable --now ` + nodeUnit + `; fi
 cd /etc/redoubt; mkdir -p ` + notesDir + `; former=$(mktemp -d ` + notesDir + `/before-rebuild.XXXXXX)
 for file in cluster-id-* installed tls redoubt.env redoubt.conf; do
 	if [ -e "$file" ]; then mv "$file" "$former"; fi
@@ -49,7 +53,7 @@ func (r *Run) rebuild(ctx context.Context, b Rebuild) error {
 	var steps []step
 	for i, f := range r.Folders {
 		share := func(all []string) []string { return all[i*len(all)/len(r.Folders) : (i+1)*len(all)/len(r.Folders)] }
-		more, err := r.planRebuild(ctx, f, share(b.Hosts), share(b.Zones))
+		more, err := r.planRebuild(ctx, f, share(b.Hosts), share(b.Zones), b.RestoreFlags)
 		if err != nil {
 			return err
 		}
@@ -63,7 +67,7 @@ func (r *Run) rebuild(ctx context.Context, b Rebuild) error {
 	return r.carryOut(ctx, steps, true)
 }
 
-func (r *Run) planRebuild(ctx context.Context, f *provision.Folder, given, zones []string) ([]step, error) {
+func (r *Run) planRebuild(ctx context.Context, f *provision.Folder, given, zones, restoreFlags []string) ([]step, error) {
 	hosts, err := f.PlanRebuild(given, zones)
 	if err != nil {
 		return nil, err
@@ -82,12 +86,17 @@ func (r *Run) planRebuild(ctx context.Context, f *provision.Folder, given, zones
 	if err != nil {
 		return nil, err
 	}
+	if first := p.machines[hosts[0]]; f == r.Folders[0] && !resumes {
+		p.planPackage(first)
+		p.add(func(ctx context.Context) error { return checkArchiveRests(ctx, f, first, restoreFlags) },
+			"%s: make sure that the archive has the cluster, and no longer grows", first.host)
+	}
 	text := "give %s the files of a new cluster on %s"
 	if slices.ContainsFunc(f.Hosts, func(host string) bool { return p.machines[host] == nil }) {
 		text += "; the former servers must stay off for good, or they would serve beside it"
 	}
 	p.add(func(context.Context) error { return f.BeginRebuild(given, zones) }, text, f.Dir, strings.Join(hosts, ", "))
-	for _, m := range p.each(hosts, func(m *machine) bool { return m.version != "" && !(resumes && f.IsOfRebuild(m.files)) }) {
+	for _, m := range p.each(hosts, func(m *machine) bool { return m.hasNodeFiles() && !(resumes && f.IsOfRebuild(m.files)) }) {
 		p.add(func(context.Context) error { return m.doQuietly(setAside) }, "%s: move any former settings to %s", m.host, notesDir)
 	}
 	p.add(func(ctx context.Context) error { return r.startEmpty(ctx, f) }, "install and start the nodes of %s", strings.Join(hosts, ", "))
@@ -98,12 +107,20 @@ func (r *Run) planRebuild(ctx context.Context, f *provision.Folder, given, zones
 // too, because one may run although ssh does not reach its machine.
 func (p *planner) checkAllIsLost(ctx context.Context, hosts []string, resumes bool) error {
 	f := p.folder
-	for _, host := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(hosts, f.Hosts, f.Retired)))) {
+	for _, host := range distinct(slices.Concat(hosts, f.Hosts, f.Retired)) {
 		m := p.machines[host]
 		hasData := m != nil && m.hasData() && !(resumes && f.IsOfRebuild(m.files))
-		if m == nil {
+		if m == nil || hasData {
 			st, err := statusAt(ctx, f, host)
-			hasData = err == nil && len(st.Members) > 0 || clusterclient.IsLockedOut(err)
+			if err == nil && st.LeaderID != "" {
+				return fmt.Errorf("the cluster of %s runs, and has a leader; a rebuild is for one that is lost", host)
+			}
+			hasData = hasData || err == nil && len(st.Members) > 0 || clusterclient.IsLockedOut(err)
+		}
+		if m == nil && slices.Contains(f.Hosts, host) {
+			if seers := p.each(distinct(slices.Concat(hosts, f.Proxies)), func(seer *machine) bool { return seer.reachesNode(host) }); len(seers) > 0 {
+				return fmt.Errorf("a node still runs on %s, and %s can reach it; only this machine has lost its way there", host, hostList(seers))
+			}
 		}
 		if hasData {
 			return fmt.Errorf("%s still has a node's data, which may be newer than the archive; "+
@@ -111,6 +128,39 @@ func (p *planner) checkAllIsLost(ctx context.Context, hosts []string, resumes bo
 		}
 	}
 	return nil
+}
+
+// reachesNode reports whether the machine can connect to the port for proxies of another host.
+func (m *machine) reachesNode(host string) bool {
+	return m.doQuietly(`timeout 2 bash -c 'exec 3<>"/dev/tcp/$0/`+provision.StandalonePort+`"' `+terminal.ShellQuote(host)) == nil
+}
+
+// archivePause is longer than a leader takes to upload a write.
+const archivePause = 5 * time.Second
+
+// checkArchiveRests comes before the folder changes. A cluster that still writes to its archive acknowledges writes
+// which no restore would have, even if none of the machines reaches it.
+func checkArchiveRests(ctx context.Context, f *provision.Folder, m *machine, restoreFlags []string) error {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.ParseErrorsAllowlist.UnknownFlags = true
+	id, url := flags.String("cluster", f.Cluster, ""), flags.String("archive", f.ArchiveURL, "")
+	if err := flags.Parse(restoreFlags); err != nil {
+		return err
+	}
+	look := asService(f, "archive", "status", *url, "--output", "json", "--cluster", *id) + " 2>&1"
+	before, err := m.do(look, nil)
+	if err != nil {
+		return fmt.Errorf("%w\nthe new servers must see the archive, so mount it or let them reach it", err)
+	}
+	if !tick.Sleep(ctx, archivePause) {
+		return ctx.Err()
+	}
+	after, err := m.do(look, nil)
+	if err == nil && after != before {
+		return errors.New("the archive still grows, so the cluster runs, and a rebuild would lose its newest writes; " +
+			`if another cluster shares the archive, name yours with "-- --cluster ID"`)
+	}
+	return err
 }
 
 func (r *Run) startEmpty(ctx context.Context, f *provision.Folder) error {

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
-	"github.com/redoubtdb/redoubt/internal/app/tools/addresslist"
 	"github.com/redoubtdb/redoubt/internal/app/tools/passworduse"
 	"github.com/redoubtdb/redoubt/internal/app/tools/provision"
 	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
@@ -37,6 +35,12 @@ func (r *Run) rotateAuthority(ctx context.Context) error {
 	if _, err := r.connectToAllShards(ctx); err != nil {
 		return err
 	}
+	// Such a proxy would go on with its open connections, and fail only at the next restart of a node.
+	if unnamed, err := r.unnamedProxies(ctx); err != nil {
+		return err
+	} else if unnamed != "" && !r.LeaveProxies {
+		return errors.New(unnamed + "; name them, or add --cut-off-clients and give them the new ca.crt yourself")
+	}
 	first := r.Folders[0]
 	mark := func(isRotating bool) error {
 		return first.Record(func(progress *provision.Progress) { progress.RotatingCA = isRotating })
@@ -58,7 +62,7 @@ func (r *Run) rotateAuthority(ctx context.Context) error {
 		return mark(true)
 	})}
 	clients := step{fmt.Sprintf("clients that use no proxy, such as Prometheus, must now get the new %s/ca.crt", first.Dir),
-		r.awaitOtherClients}
+		func(context.Context) error { return r.confirm() }}
 	renew := step{"give each node a certificate from the new authority", inEach((*provision.Folder).RenewFromNewAuthority)}
 	drop := step{"stop trusting the former authority", inEach((*provision.Folder).DropAuthority)}
 	steps := []step{trust, clients, renew, drop}
@@ -73,35 +77,6 @@ func (r *Run) rotateAuthority(ctx context.Context) error {
 	}
 	r.UI.Printf("the cluster has its new authority")
 	return mark(false)
-}
-
-// awaitOtherClients leaves the time to the operator. Unlike other clients, a proxy that no folder names can be seen, so
-// --yes does not cut that off.
-func (r *Run) awaitOtherClients(ctx context.Context) error {
-	a, err := r.Admin(ctx)
-	if err != nil {
-		return err
-	}
-	st, err := a.AwaitLeader(ctx)
-	if err != nil {
-		return err
-	}
-	var named, connected []string
-	for _, f := range r.Folders {
-		named = append(named, f.Proxies...)
-	}
-	for _, proxy := range addresslist.Proxies(ctx, a, st) {
-		connected = append(connected, proxy.Host)
-	}
-	distinct := func(hosts []string) []string { return slices.Compact(slices.Sorted(slices.Values(hosts))) }
-	if connected = distinct(connected); len(connected) > len(distinct(named)) {
-		text := "proxies run on " + strings.Join(connected, ", ") + `, and "redoubt init --proxies" has not named all of these`
-		if r.Yes {
-			return errors.New(text + "; name them, or give them ca.crt yourself and leave out --yes")
-		}
-		r.UI.Warnf("%s; the others need ca.crt too", text)
-	}
-	return r.confirm()
 }
 
 // checkOneAuthority fails if a machine has kept authorities of its own, which may include the former one.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/addresslist"
 	"github.com/redoubtdb/redoubt/internal/app/tools/provision"
 	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
@@ -31,6 +32,8 @@ type Run struct {
 	Yes, DryRun bool
 	// NewCluster lets a first run begin a cluster although its archive has another.
 	NewCluster bool
+	// LeaveProxies lets a change of the authority go on although proxies run that no folder names.
+	LeaveProxies bool
 	// Patience is for each wait for a node.
 	Patience time.Duration
 
@@ -48,7 +51,7 @@ type step struct {
 }
 
 // errDryRun ends a run after its first plan.
-var errDryRun = errors.New("this was a dry run; nothing was changed")
+var errDryRun = errors.New("this was a dry run; no machine was changed")
 
 // Close ends the connections.
 func (r *Run) Close() {
@@ -94,7 +97,14 @@ func (r *Run) apply(ctx context.Context, asks bool) error {
 			return err
 		}
 	}
-	return nil
+	if !asks || r.DryRun {
+		return nil
+	}
+	unnamed, err := r.unnamedProxies(ctx)
+	if unnamed != "" {
+		r.UI.Warnf("%s, so those stay as they are", unnamed)
+	}
+	return err
 }
 
 func (r *Run) carryOut(ctx context.Context, steps []step, asks bool) error {
@@ -165,6 +175,8 @@ func (r *Run) survey(ctx context.Context, f *provision.Folder, servers []string)
 		p.machines[host], err = r.visit(ctx, host)
 		switch {
 		case err == nil:
+		case errors.Is(err, errLocked), errors.Is(err, errSudo):
+			return nil, fmt.Errorf("%s: %w", host, err)
 		case slices.Contains(servers, host) || slices.Contains(f.Proxies, host):
 			failures = append(failures, fmt.Errorf("%s is out of reach: %w", host, err))
 		default:
@@ -184,7 +196,11 @@ func (r *Run) visit(ctx context.Context, host string) (*machine, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := s.takeLock(lockFile, lockPatience); err != nil {
+		if err = s.takeLock(lockFile, 0); errors.Is(err, errLocked) {
+			r.UI.Printf("%s: waiting for another run to end", host)
+			err = s.takeLock(lockFile, lockPatience)
+		}
+		if err != nil {
 			s.close()
 			return nil, err
 		}
@@ -221,3 +237,29 @@ func hostList(machines []*machine) string {
 	}
 	return strings.Join(hosts, ", ")
 }
+
+// unnamedProxies returns a clause if proxies are connected from more hosts than the folders name, and "" otherwise. It
+// only counts, because the cluster sees addresses where a folder may have names.
+func (r *Run) unnamedProxies(ctx context.Context) (string, error) {
+	a, err := r.Admin(ctx)
+	if err != nil {
+		return "", err
+	}
+	st, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	var named, connected []string
+	for _, f := range r.Folders {
+		named = append(named, f.Proxies...)
+	}
+	for _, proxy := range addresslist.Proxies(ctx, a, st) {
+		connected = append(connected, proxy.Host)
+	}
+	if len(distinct(connected)) <= len(distinct(named)) {
+		return "", nil
+	}
+	return "proxies run on " + strings.Join(distinct(connected), ", ") + `, and "redoubt init --proxies" has not named all of these`, nil
+}
+
+func distinct(hosts []string) []string { return slices.Compact(slices.Sorted(slices.Values(hosts))) }

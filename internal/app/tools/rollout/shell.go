@@ -22,6 +22,12 @@ const (
 	exitGrace = 2 * time.Second
 )
 
+var (
+	errSudo   = errors.New("sudo has refused the password")
+	errLocked = errors.New("another run is at work there, or the last step of an interrupted one; " +
+		"or the folder has two names for this machine")
+)
+
 // sshOptions come after the operator's, which therefore win.
 var sshOptions = []string{"-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10"}
 
@@ -84,7 +90,7 @@ func (s *shell) becomeRoot(password func() (string, error)) error {
 	}
 	_, _ = io.WriteString(s.in, typed+"\n") // The next read says why the connection has ended.
 	if _, word, err = s.read(); err == nil && word == "password" {
-		return errors.New("sudo has refused the password")
+		return errSudo
 	}
 	return err
 }
@@ -141,8 +147,7 @@ func (s *shell) takeLock(path string, patience time.Duration) error {
 	case output != "":
 		return errors.New(output)
 	}
-	return errors.New("another run is at work there, or the last step of an interrupted one; " +
-		"or the folder has two names for this machine")
+	return errLocked
 }
 
 // close may be called more than once.

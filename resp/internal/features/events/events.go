@@ -180,6 +180,9 @@ func (eventGatherers) Matches(c output.Receiver) bool {
 
 // publish delivers a message, and counts its receivers.
 func (r *Router) publish(batch pubsub.Batch, e *command.Event) (receivers int) {
+	if e.Key == sentinel.SwitchMaster { // Libraries move to the address in such a message, so only a node may send it.
+		return 0
+	}
 	if e.Key == sentinel.HelloChannel {
 		if r.backend.Loading() { // It is old, and Sentinels may subscribe to it while the node catches up.
 			return 0

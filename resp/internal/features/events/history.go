@@ -74,7 +74,8 @@ func (r *Router) KeepHistory(bytesMax int64, now func() time.Time) {
 // client's own node notices, such as a read of a missing key, nor for Sentinel's hellos, which a loading node drops.
 func atEveryNode(e *command.Event) bool {
 	const local = command.EventTracking | command.EventCall | command.EventMiss
-	return e.Class&local == 0 && !e.Unlogged && (e.Class != command.EventMessage || e.Key != sentinel.HelloChannel)
+	isSentinels := e.Class == command.EventMessage && (e.Key == sentinel.HelloChannel || e.Key == sentinel.SwitchMaster)
+	return e.Class&local == 0 && !e.Unlogged && !isSentinels
 }
 
 // remember adds the events of an entry to the history. It returns the mark that precedes them, or nil if no subscriber
