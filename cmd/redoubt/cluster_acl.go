@@ -53,7 +53,7 @@ With --until-unused, the command succeeds once the records of all nodes show no 
 --unused-for. Otherwise it fails after --patience, and names who still uses the password.`,
 		Example: `  redoubt cluster acl passwords
   redoubt cluster acl passwords app --until-unused 2bb80d537b1d --unused-for 5m --patience 1h`,
-		Args: cobra.MaximumNArgs(1),
+		Args: optionalArg,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			passworduse.Observe(a) // The choice of a node logs in too.
 			return cmd.Parent().Parent().PersistentPreRunE(cmd, args)

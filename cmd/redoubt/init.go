@@ -33,7 +33,7 @@ For a further shard, first copy secrets/, ca.crt and ca.key into its --dir.
 
 If the folder is lost, --from makes a new one for the running cluster. It takes a folder with copies of a server's
 /etc/redoubt and a proxy's /etc/redoubt-proxy, and includes the first step of a change of the authority.`,
-		Example: `  redoubt init 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --proxies 10.0.0.7 --archive-url file:///mnt/archive
+		Example: `  redoubt init 10.0.0.1 10.0.0.2 10.0.0.3 --zones a,b,c --proxies 10.0.0.7
   redoubt init db1 db2 db3 --archive-url s3://bucket/db --archive-credentials bucket.env
   redoubt init 10.0.0.4 --add --zones d
   redoubt init 10.0.0.1 --retire

@@ -37,7 +37,11 @@ func TestCopiesOfTheVersion(t *testing.T) {
 		"deploy/helm/redoubt/Chart.yaml": `(?m)^version: |^appVersion: `,
 		"deploy/kubernetes/redoubt.yaml": `app.kubernetes.io/version: "|image: "redoubt:`,
 		"deploy/kubernetes/sidecar.yaml": `image: "redoubt:`,
-		"docs/start/GETTING_STARTED.md":  `/redoubt_`,
+		"docs/start/GETTING_STARTED.md":  ` redoubt_`,
+		"docs/operate/DEPLOYMENT.md":     `/redoubt_`,
+		"docs/operate/MACHINES.md":       ` redoubt_`,
+		"docs/operate/OPERATING.md":      ` redoubt_`,
+		"cmd/redoubt/apply.go":           ` redoubt_`,
 	} {
 		number := regexp.MustCompile(`(` + before + `)\d+\.\d+\.\d+[-a-z0-9.]*`)
 		text := testenv.ReadText(t, "../../"+file)

@@ -61,6 +61,9 @@ func (p *Proxy) remember(file *statefile.File, stored []members.Roster) {
 func (p *Proxy) rosters(stored []members.Roster) (rosters []members.Roster) {
 	for _, s := range p.shards() {
 		r := s.Roster()
+		if r.Cluster == "" { // No node has named the shard's cluster yet, so the next start could verify no member.
+			continue
+		}
 		if i := indexOfCluster(stored, r); i >= 0 && (!s.Led() || len(r.Members) == 0) {
 			r = stored[i]
 		}

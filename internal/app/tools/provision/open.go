@@ -128,7 +128,7 @@ func (f *Folder) PlanRebuild(hosts, zones []string) ([]string, error) {
 
 func (f *Folder) checkArchive() error {
 	if f.ArchiveURL == "" {
-		return fmt.Errorf(`%s has no archive; if the cluster had one, name it with "redoubt init --archive-url"`, f.Dir)
+		return fmt.Errorf(`%s has no archive; if the cluster had one, name it with "redoubt init --archive-url URL"`, f.Dir)
 	}
 	return nil
 }

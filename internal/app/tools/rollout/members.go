@@ -89,11 +89,10 @@ func (p *planner) checkCluster(ctx context.Context) (begins bool, _ error) {
 			`retire them, and see "A majority is lost" in docs/operate/DISASTER.md`, hostList(holders))
 	case len(holders) == 0 && !hadCluster && !begins:
 		return false, fmt.Errorf("no server has data, and the files of %s can only join a cluster. If all nodes are lost, "+
-			`"redoubt rebuild%s" restores the archive. If the cluster has never begun, start again with a new folder`,
-			f.Dir, provision.DirFlag(f.Dir))
+			`%s restores the archive. If the cluster has never begun, start again with a new folder`, f.Dir, rebuildCommand(f.Dir))
 	case len(holders) == 0 && hadCluster:
 		return false, fmt.Errorf("no server has the data of the cluster of %s. If their volumes are not mounted, mount them. "+
-			`If all are lost, "redoubt rebuild%s" restores the archive`, f.Dir, provision.DirFlag(f.Dir))
+			`If all are lost, %s restores the archive`, f.Dir, rebuildCommand(f.Dir))
 	}
 	return begins, nil
 }
@@ -140,8 +139,8 @@ func (p *planner) checkArchiveIsNew(context.Context) error {
 	f := p.folder
 	output, err := p.machines[f.Hosts[0]].do("if {\n"+asService(f, "archive", "status", f.ArchiveURL)+"; } >/dev/null 2>&1; then echo found; fi", nil)
 	if output == "found" {
-		return fmt.Errorf(`the archive has a cluster already, so no node was started. If that is this folder's, "redoubt rebuild%s" `+
-			"restores it. To begin an empty cluster beside it, such as a further shard, add --new-cluster", provision.DirFlag(f.Dir))
+		return fmt.Errorf(`the archive has a cluster already, so no node was started. If that is this folder's, %s `+
+			"restores it. To begin an empty cluster beside it, such as a further shard, add --new-cluster", rebuildCommand(f.Dir))
 	}
 	return err
 }
@@ -299,3 +298,6 @@ func (p *planner) record(ctx context.Context) error {
 		progress.Changed = slices.DeleteFunc(progress.Changed, func(name string) bool { return slices.Contains(planned, name) })
 	})
 }
+
+// rebuildCommand returns the command for a folder, in quotes.
+func rebuildCommand(dir string) string { return `"redoubt rebuild` + provision.DirFlag(dir) + `"` }

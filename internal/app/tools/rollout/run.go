@@ -259,7 +259,7 @@ func (r *Run) unnamedProxies(ctx context.Context) (string, error) {
 	if len(distinct(connected)) <= len(distinct(named)) {
 		return "", nil
 	}
-	return "proxies run on " + strings.Join(distinct(connected), ", ") + `, and "redoubt init --proxies" has not named all of these`, nil
+	return "proxies run on " + strings.Join(distinct(connected), ", ") + `, and the folder does not name all of these (see --proxies of init)`, nil
 }
 
 func distinct(hosts []string) []string { return slices.Compact(slices.Sorted(slices.Values(hosts))) }
