@@ -31,7 +31,8 @@ var longRuled = append(slices.Clone(ruled), "TS.ALTER s CHUNK_SIZE 128", "TS.MAD
 
 func TestTimeSeriesPage(t *testing.T) {
 	m, decoration := withRoom(t, 0), regexp.MustCompile(`\d+\) |\(integer\)|\(empty array\)|"`)
-	example := strings.Split(testenv.ReadText(t, "../docs/build/TIME_SERIES.md"), "```")[1]
+	_, page, _ := strings.Cut(testenv.ReadText(t, "../docs/build/DATA_TYPES.md"), "\n## Time series\n")
+	example := strings.Split(page, "```")[1]
 	for step := range strings.SplitSeq(strings.TrimPrefix(example, "\n> "), "\n> ") {
 		line, shown, _ := strings.Cut(step, "\n")
 		got, want := call(t, m, strings.Fields(line)...).Flat(), strings.Fields(decoration.ReplaceAllString(shown, ""))

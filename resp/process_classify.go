@@ -33,7 +33,7 @@ const (
 	actLocal                    // Its handler runs.
 )
 
-// actions says which commands end a batch, and why. docs/build/CLIENTS.md has the same list.
+// actions says which commands end a batch, and why. docs/reference/PERFORMANCE.md has the same list.
 var actions = [...]struct {
 	place linkcmd.Place
 	// alone is set if the batch is answered before the command runs, and the command before the next one is admitted.

@@ -16,7 +16,7 @@ func TestManualListsWhatEndsABatch(t *testing.T) {
 			t.Errorf("action %d ends a batch for no stated reason", act)
 		}
 	}
-	if !strings.Contains(testenv.ReadText(t, "../docs/build/CLIENTS.md"), "--- |\n"+rows.String()+"\n") {
-		t.Errorf("CLIENTS.md needs a table with these rows:\n%s", &rows)
+	if !strings.Contains(testenv.ReadText(t, "../docs/reference/PERFORMANCE.md"), "--- |\n"+rows.String()+"\n") {
+		t.Errorf("PERFORMANCE.md needs a table with these rows:\n%s", &rows)
 	}
 }

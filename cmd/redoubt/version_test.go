@@ -38,9 +38,8 @@ func TestCopiesOfTheVersion(t *testing.T) {
 		"deploy/kubernetes/redoubt.yaml": `app.kubernetes.io/version: "|image: "redoubt:`,
 		"deploy/kubernetes/sidecar.yaml": `image: "redoubt:`,
 		"docs/start/GETTING_STARTED.md":  ` redoubt_`,
-		"docs/operate/DEPLOYMENT.md":     `/redoubt_`,
+		"docs/operate/BY_HAND.md":        `/redoubt_`,
 		"docs/operate/MACHINES.md":       ` redoubt_`,
-		"docs/operate/OPERATING.md":      ` redoubt_`,
 		"cmd/redoubt/apply.go":           ` redoubt_`,
 	} {
 		number := regexp.MustCompile(`(` + before + `)\d+\.\d+\.\d+[-a-z0-9.]*`)

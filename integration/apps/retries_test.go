@@ -32,7 +32,7 @@ const (
 // their rows in the manual.
 func TestTableOfRetries(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
-	manual := testenv.ReadText(t, root+"/docs/build/RETRIES.md")
+	manual := testenv.ReadText(t, root+"/docs/build/FAILURES.md")
 	for title, a := range tabledLibraries(t) {
 		t.Run(title, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +44,7 @@ func TestTableOfRetries(t *testing.T) {
 			// A busy machine makes timeouts seem longer.
 			seconds := regexp.MustCompile(`after \d+ s`)
 			if !strings.Contains(seconds.ReplaceAllString(manual, ""), seconds.ReplaceAllString(row, "")) {
-				t.Error("docs/build/RETRIES.md lacks this row")
+				t.Error("docs/build/FAILURES.md lacks this row")
 			}
 		})
 	}

@@ -104,8 +104,7 @@ const guidePage = "../../docs/start/GETTING_STARTED.md"
 
 // guideByHand returns the steps that build a cluster without "redoubt init".
 func guideByHand(t *testing.T, pairs ...string) string {
-	_, byHand, _ := strings.Cut(adapted(t, "../../docs/operate/DEPLOYMENT.md", pairs...), "\n## Three servers by hand\n")
-	return byHand
+	return section(t, adapted(t, byHandPage, pairs...), "Three servers by hand", "Changing secrets")
 }
 
 const (
@@ -131,7 +130,7 @@ func rotationByHand(t *testing.T, pairs ...string) string {
 }
 
 func replacementByHand(t *testing.T) string {
-	return section(t, testenv.ReadText(t, byHandPage), "Adding a node", "")
+	return section(t, testenv.ReadText(t, byHandPage), "Adding a node", "Changing addresses")
 }
 
 // rotationLoad counts through all nodes until the file "stop" exists, and prints each reply. Every 20 writes have a new

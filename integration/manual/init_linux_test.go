@@ -38,7 +38,7 @@ func followGettingStarted(t *testing.T, shell string) {
 	f.checkOutdatedSettings()
 	f.laptop.must("redoubt cluster acl setuser reports on +get") // The fourth node's file does not have this user.
 	f.spare.must("sudo rm -r /etc/redoubt/{tls,installed}")
-	s.followSection(operatingPage, "Adding a node", "Replacing a node")
+	s.followSection(machinesPage, "Adding a node", "Replacing a node")
 	f.laptop.must("redoubt cluster transfer-leader 10.0.0.4")
 	testenv.Contains(t, s.app.must("redis-cli --user app SET greeting fourth GET"), "nothing was lost")
 }

@@ -8,10 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-const (
-	operatingPage = "../../docs/operate/OPERATING.md"
-	machinesPage  = "../../docs/operate/MACHINES.md"
-)
+const machinesPage = "../../docs/operate/MACHINES.md"
 
 // site has the guide's cluster on the first three of six servers, and an application's machine with a proxy.
 type site struct {
@@ -112,7 +109,7 @@ func TestPageLostFolder(t *testing.T) { withSite(t, testPageLostFolder) }
 
 func testPageLostFolder(t *testing.T, s *site) {
 	s.laptop.must("rm -r redoubt-cluster && unset REDOUBT_URL REDOUBT_CACERT REDISCLI_AUTH")
-	s.followSection(machinesPage, "If the folder is lost", "Automating the installation")
+	s.followSection(machinesPage, "If the folder is lost", "If a first host was mistyped")
 	s.followSection(rotationPage, "The CA", "")
 	// The proxy has not restarted, and must trust the new CA for its next connections.
 	s.laptop.must("redoubt cluster roll --restart-command 'ssh {host} sudo systemctl restart redoubt'")
@@ -126,7 +123,7 @@ func testPageLostFolder(t *testing.T, s *site) {
 
 	s.servers[2].must("sudo ip link set eth0 down")
 	testenv.Contains(t, s.laptop.must("! redoubt apply --yes"), "10.0.0.3 is out of reach", "nothing was changed")
-	s.followSection(operatingPage, "Replacing a node", "Changing addresses")
+	s.followSection(machinesPage, "Replacing a node", "Replacing all machines")
 	s.laptop.must("redoubt cluster check --strict --voters 3 --patience 1m")
 	s.checkApplication()
 }

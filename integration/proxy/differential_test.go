@@ -17,7 +17,7 @@ import (
 
 // One connection sends random commands through a proxy, while the slot of the tag m moves between two shards. The same
 // commands then go to a single node, and all replies and the data must be equal. Where the proxy has refused a command
-// as PROXY_SHARDS.md allows, the node gets one that fails too.
+// as PROXY.md allows, the node gets one that fails too.
 
 var (
 	firstSeed = flag.Uint64("seed", 0, "first seed of the differential test")
@@ -125,11 +125,11 @@ func (c client) exchange(commands ...[]string) (replies []string) {
 	return replies
 }
 
-// exception is a row of the table in PROXY_SHARDS.md. An empty commands allows all.
+// exception is a row of the table in PROXY.md. An empty commands allows all.
 type exception struct{ reply, commands string }
 
 func documentedExceptions(t *testing.T) (all []exception) {
-	_, table, _ := strings.Cut(testenv.ReadText(t, "../../docs/build/PROXY_SHARDS.md"), "| Reply | Commands | When |")
+	_, table, _ := strings.Cut(testenv.ReadText(t, "../../docs/build/PROXY.md"), "| Reply | Commands | When |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.*?)` \\| (?:any|(.*?)) \\|").FindAllStringSubmatch(table, -1) {
 		all = append(all, exception{row[1], row[2]})

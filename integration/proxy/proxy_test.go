@@ -357,7 +357,7 @@ func TestCertificateIsNotLent(t *testing.T) {
 
 // The manual's script runs once for each token.
 func TestScriptWithToken(t *testing.T) {
-	page := testenv.ReadText(t, "../../docs/build/RETRIES.md")
+	page := testenv.ReadText(t, "../../docs/build/FAILURES.md")
 	call := regexp.MustCompile(`(?ms)^EVAL "(.*?)" (2 (\S+) (\S+) 100)$`).FindStringSubmatch(page)
 	if call == nil {
 		t.Fatal("the page has no such script")

@@ -15,8 +15,8 @@ import (
 
 const (
 	manualIndex = "docs/README.md"
-	// threeNodeWordsMax bounds what someone must read to install and run three nodes.
-	threeNodeWordsMax = 10_000
+	// threeNodeWordsMax bounds what someone must read to get three nodes with an application into production.
+	threeNodeWordsMax = 2_500
 )
 
 // listIn returns the lines of a file in testdata, without its comments.
@@ -136,7 +136,7 @@ func TestIndexNamesEveryPage(t *testing.T) {
 
 // Shorten these pages by moving a topic to another page or by dropping it, and never by compressing their sentences.
 func TestThreeNodesNeedLittleReading(t *testing.T) {
-	_, list, _ := strings.Cut(readPage(t, manualIndex), "\n## Running three nodes\n")
+	_, list, _ := strings.Cut(readPage(t, manualIndex), "\n## From here to production\n")
 	list, _, _ = strings.Cut(list, "\n## ")
 	words := 0
 	for _, m := range link.FindAllStringSubmatch(list, -1) {

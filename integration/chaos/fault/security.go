@@ -20,7 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
-// A secured cluster has the settings of docs/operate/DEPLOYMENT.md: TLS on every port, and a password. The password of
+// A secured cluster has the settings of docs/operate/BY_HAND.md: TLS on every port, and a password. The password of
 // the default user keeps changing during a run, so the nodes, the tools and the harness have a user of their own.
 
 const (

@@ -92,7 +92,7 @@ var differences = map[string]string{
 	"hpexpireat":          byLogTime,
 	"hsetex":              byLogTime + "; with NX and XX of Valkey 9",
 	"hscan":               "with NOVALUES of Redis 7.4",
-	"info":                "replication fields are [derived from Raft](../build/CLIENTS.md#when-a-follower-is-in-sync); total_blocking_keys includes the blocking pops of all nodes; has no fields of an event loop or an expiry cycle; adds the section `raft` and the field `redoubt_version`",
+	"info":                "replication fields are [derived from Raft](../operate/MACHINES.md#when-a-follower-is-in-sync); total_blocking_keys includes the blocking pops of all nodes; has no fields of an event loop or an expiry cycle; adds the section `raft` and the field `redoubt_version`",
 	"pubsub":              "covers this node, or all nodes at the standalone port",
 	"lastsave":            "time of this node's latest Raft snapshot",
 	"latency|doctor":      ownText,

@@ -13,8 +13,8 @@ import (
 const intro = `# Commands
 
 Commands behave as in Redis 7.0.15, in RESP2 and RESP3, except as listed here. Newer ones follow Redis 8.8 or Valkey 9.1,
-though a malformed call may get a different error. [JSON](../build/JSON.md), [search](../build/SEARCH.md),
-[filters](../build/FILTERS.md) and [time series](../build/TIME_SERIES.md) have their own pages.
+though a malformed call may get a different error. [JSON](../build/DATA_TYPES.md#json), [search](../build/SEARCH.md),
+[filters](../build/DATA_TYPES.md#filters-and-sketches) and [time series](../build/DATA_TYPES.md#time-series) have notes of their own.
 
 ## The version
 

@@ -14,7 +14,7 @@ import (
 
 // Nodes keep only so many replies for the proxy. Here they get little memory, and a gang of workers pops jobs and reads
 // pages of mixed sizes. The replies never arrive, so the proxy must settle all of these batches at once. A job may then
-// be lost only beyond the bounds that docs/build/PROXY_FAILURES.md states.
+// be lost only beyond the bounds that docs/build/FAILURES.md states.
 
 const (
 	smallMemoryBytes = 128 << 20

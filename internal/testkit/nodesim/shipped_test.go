@@ -30,7 +30,7 @@ func TestSettingsAreTheShippedOnes(t *testing.T) {
 		want    []string
 	}{
 		{"deploy/package/redoubt.conf", confLine, nil}, // Without any, a node bootstraps.
-		{"docs/operate/DEPLOYMENT.md", confLine, guide},
+		{"docs/operate/BY_HAND.md", confLine, guide},
 		{"deploy/docker/compose.yaml", flag, slices.Repeat(compose, 3)},
 		{"deploy/kubernetes/redoubt.yaml", confLine, chart},
 	} {

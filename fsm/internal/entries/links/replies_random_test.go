@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// The trial uses the store of a node with 512 MiB of memory. docs/build/PROXY_FAILURES.md states the share and the
+// The trial uses the store of a node with 512 MiB of memory. docs/build/FAILURES.md states the share and the
 // bounds for such a node.
 const (
 	trialMemoryBytes = 512 << 20
