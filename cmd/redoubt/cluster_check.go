@@ -39,8 +39,8 @@ The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not
 for the check, and --patience also waits for the archive to pass. A warning is a choice that you
 may have made on purpose. Unchecked items cannot be seen from here, and are left to you.
 
---upgrade checks only that the nodes' release allows a rolling upgrade. It fails if they run a release before 1.2.0,
-or if their upgrade to 1.2.0 is not final. If no leader tells, it warns and passes, so that it does not stand in the way
+--upgrade checks only that the nodes' release allows a rolling upgrade. It fails unless they run 1.2.0 or later,
+and their upgrade to 1.2.0 is final. If no leader tells, it warns and passes, so that it does not stand in the way
 of an upgrade with all nodes stopped.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
   redoubt cluster check --strict

@@ -26,7 +26,7 @@ Secrets are compared, but not shown. Also show where the values in the cluster's
 defaults that nobody has chosen. The exit status is 1 if a node could not be asked.`,
 		Example: `  redoubt cluster config
   redoubt cluster config get 'maxmemory*'
-  redoubt cluster config set maxmemory 4gb --rewrite`,
+  redoubt cluster config set maxclients 20000 --rewrite`,
 	}, configGetCommand(a), configSetCommand(a))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		r, err := clusterconfig.Differences(cmd.Context(), a)
@@ -117,7 +117,7 @@ with what its file says. So put the values there too, or use --rewrite.
 A new requirepass needs a login at only one node of each shard, and is not undone. A node with replicaof keeps a password
 of its own.
 A setting that is read only at the start is refused: change it in the files, and run "redoubt cluster roll".`,
-		Example: `  redoubt cluster config set maxmemory 4gb --rewrite
+		Example: `  redoubt cluster config set maxclients 20000 --rewrite
   redoubt cluster config set -- slowlog-log-slower-than -1`,
 		Args: someArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {

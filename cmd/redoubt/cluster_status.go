@@ -47,7 +47,7 @@ known value and its age. The line "upgrade" says whether the last upgrade is fin
 back. If the nodes have zones, a second table says what the loss of each would cost.
 Settings that act on the whole cluster when their node leads are listed if the nodes differ in them.
 Change feeds are listed with how far each of their groups is behind.
-The connected proxies are listed if your user may run REDOUBT SHARDS. A proxy of 1.1.0 or older, or one without
+The connected proxies are listed if your user may run REDOUBT SHARDS. A proxy without
 a login, shows only its address.
 Any problems are listed below the table, with advice.
 

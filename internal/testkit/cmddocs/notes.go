@@ -74,7 +74,7 @@ var differences = map[string]string{
 		"[stopped and undone](LIMITS.md#scripts-and-functions); " +
 		"as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; Upstash's flag allow-key-locking is ignored, also in functions; in a script that writes, INFO, PUBSUB and " +
 		"PUBLISH's count describe the moment before it ran",
-	"fcall":               "as EVAL; a library's local variables last for one call",
+	"fcall":               "as EVAL; a library's local variables last for one call, because snapshots cannot hold them",
 	"script|load":         "loads on all nodes of the shard, also at a follower",
 	"script|flush":        "flushes all nodes of the shard, also at a follower",
 	"hotkeys":             "covers this node's clients; calls by scripts count for the script's keys",
@@ -123,7 +123,7 @@ var differences = map[string]string{
 	"slaveof":             "as REPLICAOF",
 	"slowlog|get":         "a proxy's client without a name is called `proxy says ADDRESS`",
 	"sync":                "as PSYNC",
-	"time":                "returns this node's clock, not log time",
+	"time":                "returns log time at the leader, and the time of a majority of the voters at a follower",
 	"wait":                "counts followers that have the write; a majority has it in any case",
 	"sunioncard":          "APPROX gives the exact number",
 	"xadd":                "with KEEPREF, DELREF and ACKED of Redis 8.2, and IDMP and IDMPAUTO of 8.6; expired idempotent IDs take memory until later XADDs to the stream remove them",

@@ -49,8 +49,8 @@ The texts of errors stay those of Redis 7.0. So does the text of a number that a
 - Keyspace events include Redis 8.8's channels for the fields of hashes (the letters S, T, I and V). The letter a is refused,
   because there are no arrays.
 - LATENCY and INFO latencystats include a write's commit.
-- ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). Set it on every node: the
-  leader uses its own value.
+- ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). The cluster keeps
+  one value for all nodes of a shard.
 
 <!-- make rewrite generates this page. -->
 `
