@@ -15,6 +15,8 @@ const (
 	mergedBytesMax = 16 << 20
 	// Segments are merged within a Policy.Window, and later once more within longWindows of them.
 	longWindows = 72
+	// leapMillisMin is the shortest step of log time that may be a wrong clock. It exceeds the span of a merged segment.
+	leapMillisMin = 24 * 60 * 60 * 1000
 )
 
 // Policy says what Tidy keeps.
@@ -93,7 +95,30 @@ func (p Policy) from() int64 {
 	if p.Retention == 0 {
 		return 0
 	}
-	return p.Now - p.Retention.Milliseconds()
+	from := p.Now - p.Retention.Milliseconds()
+	return from - p.Own.longestLeap(from, p.Now)
+}
+
+// longestLeap returns the longest stretch without entries that ends between two times, or 0 if it is short.
+//
+// Clocks that jump ahead make keys expire, and only the moments before the jump have those keys. The archive cannot
+// tell such a jump from a cluster that was idle or switched off, so the leap does not count towards the retention. For
+// example, with a retention of a week and a jump of a year, the moment before the jump stays for a week after it.
+func (t *Timeline) longestLeap(from, now int64) (longest int64) {
+	times := []int64{now}
+	for _, b := range t.Bases {
+		times = append(times, b.Time)
+	}
+	for _, p := range t.pieces {
+		times = append(times, p.end.Time)
+	}
+	slices.Sort(times)
+	for i, end := range times[1:] {
+		if leap := end - times[i]; leap >= leapMillisMin && from < end && end <= now {
+			longest = max(longest, leap)
+		}
+	}
+	return longest
 }
 
 // outdated reports whether log time has been corrected since a run was written.
@@ -118,9 +143,10 @@ func (s *Shard) ageFrom(p Policy, r *Run, time int64) int64 {
 // the one that stands in for them.
 func (s *Shard) kept(p Policy) (out []*Timeline, successor *Timeline) {
 	out = []*Timeline{p.Own.Without(p.Damage)}
+	from := p.from()
 	var whole *Timeline // A timeline without a base cannot stand in for the one that it has left.
 	for _, t := range s.Timelines {
-		if s.ageFrom(p, t.Head, t.Through) < p.from() && whole != nil {
+		if s.ageFrom(p, t.Head, t.Through) < from && whole != nil {
 			successor = whole
 			continue
 		}

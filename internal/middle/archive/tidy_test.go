@@ -18,8 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// shelf is an archive in which the time of each entry, in milliseconds, is its index. Its objects have short labels:
-// "a:10" is the base of run a at entry 10, and "a:11-20" is a segment.
+// shelf is an archive in which the time of each entry, in milliseconds, is its index, plus a year from entry afterJump
+// on. Its objects have short labels: "a:10" is the base of run a at entry 10, and "a:11-20" is a segment.
 type shelf struct {
 	t      *testing.T
 	store  *s3test.Memory
@@ -29,8 +29,17 @@ type shelf struct {
 	damage archive.Damage
 }
 
+const (
+	afterJump  = 1 << 20
+	yearMillis = 365 * 24 * 60 * 60 * 1000
+)
+
 func entryAt(index uint64) archive.Entry {
-	return archive.Entry{Index: index, Data: fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryTick, Time: int64(index)})}
+	header := fsm.EntryHeader{Kind: fsm.EntryTick, Time: int64(index)}
+	if index >= afterJump {
+		header.Time += yearMillis
+	}
+	return archive.Entry{Index: index, Data: fsm.AppendEntryHeader(nil, header)}
 }
 
 func pointAt(index uint64) archive.Point { return archive.Point{}.After(entryAt(index)) }
@@ -210,6 +219,29 @@ func TestRetentionDeletesOnlyWhatNoKeptMomentNeeds(t *testing.T) {
 		}
 		if got := sorted(anchors); got != c.anchors {
 			t.Errorf("%s: the bases %q are read before that, want %q", c.name, got, c.anchors)
+		}
+	}
+}
+
+func TestJumpOfTheClocksDoesNotCountTowardsTheRetention(t *testing.T) {
+	const before, after = "a:1048560 a:1048561-1048570 a:1048570 a:1048571-1048575", " a:1048576-1048580 a:1048580"
+	for _, c := range []struct {
+		name, objects string
+		sinceJump     int64
+		deleted       string
+	}{
+		{"no entry has followed the jump", before, 10, ""},
+		{"a base has followed the jump", before + after, 10, ""},
+		{"the retention has passed since the jump", before + after, 200, before + " a:1048576-1048580"},
+	} {
+		s := newShelf(t, c.objects)
+		shard := s.list()
+		p := s.policy(shard, 0)
+		p.Now, p.Retention = afterJump+yearMillis+c.sinceJump, 100*time.Millisecond
+		_, err := archive.Tidy(t.Context(), archive.Reader{Store: s.store}, shard, p)
+		testenv.Must(t, err)
+		if got, want := s.deleted(), sorted(strings.Fields(c.deleted)); got != want {
+			t.Errorf("%s: retention deletes %q, want %q", c.name, got, want)
 		}
 	}
 }
