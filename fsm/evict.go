@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stable/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Eviction holds maxmemory and the related settings.
@@ -92,11 +93,25 @@ func EachVictim(body []byte, f func(db, version uint64, key []byte) bool) error 
 	return nil
 }
 
+// keptEviction returns the eviction settings of the log, or nil if the nodes' own values still count.
+func (m *machine) keptEviction() *Eviction {
+	if m.cluster.Level < release.LevelSparedVictims || m.cluster.settings == nil {
+		return nil
+	}
+	values := m.cluster.settings.Values
+	_, hasPolicy := values[keptsettings.Policy]
+	_, hasRule := values[keptsettings.EvictKeys]
+	if !hasPolicy || !hasRule {
+		return nil
+	}
+	return new(EvictionOf(Eviction{}, values))
+}
+
 func (m *machine) applyEvict(body []byte, seed uint64) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
 	m.feeds().SetCause(feed.CauseEvicted)
-	if !evict.Apply(tx, body, &m.usage.cache) {
+	if !evict.Apply(tx, body, &m.usage.cache, m.keptEviction()) {
 		return ErrEntryCorrupt
 	}
 	m.serveReadyKeys(tx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/release"
@@ -87,6 +88,38 @@ func TestRecoveryCancelsWaitingEdits(t *testing.T) {
 		log(`{"op":"edit","voters":["i"]}`)
 		if got := keptLimit(m.KeptSettings()); got != 7 {
 			t.Errorf("the limit is %d", got)
+		}
+	}
+}
+
+// The leader has chosen all keys, and a CONFIG SET enters the log before its choice does.
+func TestKeptSettingsSpareVictims(t *testing.T) {
+	for _, c := range []struct {
+		level              Level
+		policy, rule, left string
+	}{
+		{LevelNewest, "noeviction", "", "cache lock ttl"},
+		{LevelNewest, "noeviction", "cache", "lock ttl"},
+		{LevelNewest, "volatile-lru", "", "cache lock"},
+		{LevelNewest, "allkeys-lru", "", ""},
+		{release.LevelKeptSettings, "noeviction", "", ""},
+	} {
+		m := founded(t, c.level, 1)
+		logCall(t, m, "MSET", "cache:1", "1", "lock:1", "1")
+		logCall(t, m, "SET", "ttl:1", "1", "EX", "100")
+		m.SetEviction(Eviction{Limit: 1, Policy: engine.EvictRandom, Samples: 5})
+		victims := m.EvictionCandidates(testTime, 1)
+		values := keptsettings.Values{keptsettings.Policy: {Text: c.policy}, keptsettings.EvictKeys: {}}
+		if c.rule != "" {
+			values[keptsettings.EvictKeys] = keptsettings.Value{Text: c.rule + ":*"}
+		}
+		change, err := json.Marshal(keptsettings.Change{Op: keptsettings.OpSet, Values: values})
+		testenv.Must(t, err)
+		logCall(t, m, keptsettings.Call, string(change))
+		applyNext(t, m, rawEntry(EntryEvict, testTime, victims))
+		left := slices.DeleteFunc([]string{"cache", "lock", "ttl"}, func(prefix string) bool { return countKeys(m, prefix) == 0 })
+		if got := strings.Join(left, " "); got != c.left {
+			t.Errorf("%+v: %q are left", c, got)
 		}
 	}
 }

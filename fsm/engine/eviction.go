@@ -5,8 +5,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/contract/cachekeys"
 )
 
-// Eviction holds a node's maxmemory settings. The leader chooses victims by its own settings, and an EntryEvict removes
-// them on all nodes.
+// Eviction holds the maxmemory settings. The leader chooses victims by them, and an EntryEvict removes those on all
+// nodes.
 type Eviction struct {
 	Limit   int64 // bytes; 0 means unlimited
 	Policy  EvictionPolicy
@@ -15,6 +15,12 @@ type Eviction struct {
 	LFULogFactor, LFUDecay int64
 	// Cache, if not nil, names the only keys that may be evicted. They go by LRU, and Policy should be zero.
 	Cache *cachekeys.Rule
+}
+
+// Allows reports whether the policy or the rule of the cache lets a key be evicted.
+func (e *Eviction) Allows(db int, it *store.Item) bool {
+	hasTTL := it.ExpireAt() != 0
+	return e.Cache.Covers(db, it.Key(), hasTTL) || e.Policy != 0 && (hasTTL || !e.Policy.Volatile())
 }
 
 // EvictionPolicy is a maxmemory-policy. The zero value is noeviction.

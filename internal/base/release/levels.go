@@ -166,4 +166,6 @@ const (
 	LevelFieldEvents = Level130
 	// LevelShortWay changes no entry. It shows that every member may apply an entry ahead of its leader (docs/adr/0102).
 	LevelShortWay = Level130
+	// LevelSparedVictims spares a key that was chosen for eviction if the kept settings no longer allow its eviction.
+	LevelSparedVictims = Level130
 )

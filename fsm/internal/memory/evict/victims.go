@@ -42,8 +42,9 @@ func Each(body []byte, f func(db, version uint64, key []byte) bool) bool {
 }
 
 // Apply removes the keys that the leader chose, and reports whether the body is well formed. A key that has been
-// modified since is in use, so it stays.
-func Apply(tx *engine.Tx, body []byte, cache *Cache) bool {
+// modified since is in use, so it stays. So does a key that the kept settings protect, because a CONFIG SET may have
+// entered the log between the choice and this entry. kept is nil if the log does not have those settings.
+func Apply(tx *engine.Tx, body []byte, cache *Cache, kept *engine.Eviction) bool {
 	return Each(body, func(db, version uint64, key []byte) bool {
 		byHash := db&victimByHash != 0
 		if db &^= victimByHash; db >= uint64(len(tx.State.DBs)) || byHash && len(key) != 8 {
@@ -60,6 +61,7 @@ func Apply(tx *engine.Tx, body []byte, cache *Cache) bool {
 		case it == nil || tx.State.VersionOf(it) != version || tx.Keyspace.Hides(it.Key()):
 		case it.Expired(tx.State.Now):
 			tx.Expire(hash, it)
+		case kept != nil && !kept.Allows(int(db), it):
 		default:
 			cache.noteEviction(tx.State, int(db), it)
 			tx.Delete(it)
