@@ -9,14 +9,13 @@ import (
 )
 
 // Deadlines move as they are, and so do the times that streams and scripts have stored. A target whose time is ahead
-// would therefore cut them short, and refuses the slots. One whose time is behind accepts them, so that a shard whose
-// log time has run far ahead can be emptied.
+// would therefore cut them short, and one whose time is behind would lengthen them, so both refuse the slots.
 
-var errTimeAhead = errors.New("the move would shorten the lives of keys")
+var errTimesDiffer = errors.New("the move would change the lives of keys")
 
 // checkTime compares the target's time with the source's in a response. The source read its clock at some moment
 // between asked and now, which are the target's times. A difference that is certain fails the migration with
-// errTimeAhead. The last batch also needs the certainty that there is none, or the move is tried again.
+// errTimesDiffer. The last batch also needs the certainty that the target is not ahead, or the move is tried again.
 func checkTime(r *pullResponse, now int64) error {
 	if r.Time == 0 { // The source runs a version that does not tell its time.
 		return nil
@@ -25,7 +24,10 @@ func checkTime(r *pullResponse, now int64) error {
 	switch {
 	case least > slots.TimeTolerance:
 		return fmt.Errorf("%w, because the target's time is %s ahead of the source's; set the clocks right",
-			errTimeAhead, least.Round(100*time.Millisecond))
+			errTimesDiffer, least.Round(100*time.Millisecond))
+	case -most > slots.TimeTolerance:
+		return fmt.Errorf("%w, because the source's time is %s ahead of the target's; set the clocks right",
+			errTimesDiffer, (-most).Round(100*time.Millisecond))
 	case most > slots.TimeTolerance && r.Batch.Final():
 		return fmt.Errorf("the last batch was late, or the target's time is %s ahead of the source's", most)
 	}

@@ -175,7 +175,7 @@ func (v *mover) run(ctx context.Context, migration string, move *slots.Move) err
 	}
 	log.Warn("a move of slots was interrupted", "err", err)
 	lacksMemory := errors.Is(err, errOutOfMemory) || errors.Is(err, errNoRoom) || errors.Is(err, cluster.ErrNoMemory)
-	if lacksMemory || errors.Is(err, errTimeAhead) {
+	if lacksMemory || errors.Is(err, errTimesDiffer) {
 		_ = v.fail(migration, err)
 	}
 	_ = v.abandon(move, err) // If this fails, the next call of migrate or the next leader does it.

@@ -31,7 +31,7 @@ func TestSimMoveBetweenClocks(t *testing.T) {
 			setClocks(s.source, 12*time.Second)
 			lock()
 			s.Admin(s.request)
-		}, slots.Done},
+		}, slots.Failed},
 		"target set during the move": {func(s *scene, lock func()) {
 			lock()
 			synced := s.Watch(func(step *simtest.Step) bool { return step.On == s.target && step.Batch.Synced })

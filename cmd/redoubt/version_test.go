@@ -40,7 +40,6 @@ func TestCopiesOfTheVersion(t *testing.T) {
 		"docs/start/GETTING_STARTED.md":  ` redoubt_`,
 		"docs/operate/BY_HAND.md":        `/redoubt_`,
 		"docs/operate/MACHINES.md":       ` redoubt_`,
-		"cmd/redoubt/apply.go":           ` redoubt_`,
 	} {
 		number := regexp.MustCompile(`(` + before + `)\d+\.\d+\.\d+[-a-z0-9.]*`)
 		text := testenv.ReadText(t, "../../"+file)

@@ -49,7 +49,7 @@ type LogEnd struct {
 	State *State `json:"state"`
 }
 
-// TimeTolerance is how far the time of a move's target may be ahead of its source's.
+// TimeTolerance is how far the times of a move's source and target may differ.
 const TimeTolerance = time.Second
 
 // ShardStatus describes one shard. If its leader did not answer, Error says why and ShardInfo is the last known one.

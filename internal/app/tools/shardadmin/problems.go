@@ -53,8 +53,8 @@ func compareTimes(st *slots.Status) (problems []string) {
 	earliest := slices.MinFunc(timed, func(s, t slots.ShardStatus) int { return cmp.Compare(s.TimeOffset, t.TimeOffset) })
 	for _, s := range timed {
 		if ahead := time.Duration(s.TimeOffset-earliest.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
-			problems = append(problems, fmt.Sprintf("the time of shard %s is %s ahead of shard %s's, so it takes no slots "+
-				"from there, and keys that move the other way live longer; set the clocks right, and see %s",
+			problems = append(problems, fmt.Sprintf("the time of shard %s is %s ahead of shard %s's, so no slots move "+
+				"between them; set the clocks right, and see %s",
 				Name(s.Shard), ahead.Round(100*time.Millisecond), Name(earliest.Shard), finding.LogTimePage))
 		}
 	}

@@ -199,6 +199,7 @@ func TestPlanChecksEveryRemoval(t *testing.T) {
 	testenv.Contains(t, check("c"), "<nil>")
 	testenv.Contains(t, check("c", "b"), "shard a would need 300")
 	testenv.Contains(t, check("c", "b", "a"), "last shard")
-	st.Shards[0].TimeOffset = 60_000
-	testenv.Contains(t, check("c"), "set the clocks right")
+	for _, st.Shards[0].TimeOffset = range []int64{60_000, -60_000} {
+		testenv.Contains(t, check("c"), "set the clocks right")
+	}
 }

@@ -213,16 +213,20 @@ func (v *survey) checkMemory(moves []Move) error {
 	return nil
 }
 
-// checkTimes refuses the moves that their target would refuse, because they would shorten the lives of keys.
+// checkTimes refuses the moves that their target would refuse, because they would change the lives of keys.
 func (v *survey) checkTimes(moves []Move) error {
 	for _, m := range moves {
 		source, target := clusterclient.FindShard(v.Status, m.Source), clusterclient.FindShard(v.Status, m.Target)
 		if source == nil || source.Time == 0 || target.Time == 0 {
 			continue
 		}
-		if ahead := time.Duration(target.TimeOffset-source.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
+		later, earlier := target, source
+		if later.TimeOffset < earlier.TimeOffset {
+			later, earlier = earlier, later
+		}
+		if ahead := time.Duration(later.TimeOffset-earlier.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
 			return fmt.Errorf("nothing was changed: the time of shard %s is %s ahead of shard %s's; set the clocks right",
-				Name(m.Target), ahead.Round(100*time.Millisecond), Name(m.Source))
+				Name(later.Shard), ahead.Round(100*time.Millisecond), Name(earlier.Shard))
 		}
 	}
 	return nil
