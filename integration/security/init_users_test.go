@@ -86,6 +86,7 @@ const appConnectionCalls = `
 	CLIENT SETINFO LIB-NAME queue => OK
 	CLIENT LIST => name=worker
 	ROLE => master
+	REDOUBT CONSISTENCY stale => NOPERM
 	MONITOR => NOPERM`
 
 func expectNoSecret(t *testing.T, way, text string, more ...string) {

@@ -18,10 +18,12 @@ const (
 //
 // Clients find the leader with ROLE, and job queues list their workers with CLIENT LIST. Three commands for operators
 // are not in @admin: MIGRATE connects from a node to any address, RESTORE-RECORD could spoil an interrupted restore,
-// and MEMORY PURGE forces a garbage collection.
+// and MEMORY PURGE forces a garbage collection. With REDOUBT CONSISTENCY, an application whose password was revoked
+// could go on reading at a node that is cut off.
 const (
 	App      = "app"
-	AppRules = "~* &* +@all -@admin -migrate -restore-record -memory|purge +role +client|list (~" + EventsKey + ")"
+	AppRules = "~* &* +@all -@admin -migrate -restore-record -memory|purge -redoubt|consistency +role +client|list " +
+		"(~" + EventsKey + ")"
 )
 
 // Monitor is the user of Prometheus, and MonitorRules lets it read the metrics and the members, but no data. The test

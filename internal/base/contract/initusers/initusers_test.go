@@ -73,7 +73,7 @@ const keyless = `
 	pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub
 
 	ping echo select quit reset auth hello multi exec discard watch unwatch wait waitaof asking readonly readwrite
-	redoubt|consistency redoubt|link redoubt|peer client|caching client|capa client|getname client|getredir
+	redoubt|link redoubt|peer client|caching client|capa client|getname client|getredir
 	client|id client|info client|list client|no-touch client|reply client|setinfo client|setname client|tracking
 	client|trackinginfo
 
