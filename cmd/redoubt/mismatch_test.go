@@ -122,7 +122,7 @@ func (s *site) testNode(t *testing.T) {
 		{join: s.plain.resp, flags: []string{"--masterauth", "other"}, want: "it has another masterauth. To join, give this node"},
 		{join: s.plain.resp, flags: passwords[:2], want: "the peer has a secret (masterauth), this node has none"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--masterauth", "other"}),
-			want: "the leader n1 cannot use the peer port of m3, so compare their masterauth"},
+			want: "it has another masterauth"},
 		{join: s.plain.resp, flags: slices.Concat(passwords, []string{"--node-id", "n1"}),
 			want: "the node-id n1 is taken by the member that runs at " + s.plain.resp},
 		{join: s.plain.raft, want: "not its raft-addr"},

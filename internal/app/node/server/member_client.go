@@ -101,8 +101,10 @@ func (m *memberClient) sendAsNode(c *respclient.Conn, locked bool, words []strin
 		return reply, unproven
 	}
 	var err error
-	if locked || m.cfg.String("masteruser") != "" { // An open default user has nothing to gain from a password.
-		err = logIn(c, m.logins(secretDiffers))
+	switch {
+	case secretDiffers, errors.Is(unproven, nodeproof.ErrNoChallenge): // It could never admit this node, so it gets no password.
+	case locked, m.cfg.String("masteruser") != "": // An open default user has nothing to gain from a password.
+		err = logIn(c, m.logins())
 	}
 	if err == nil {
 		if reply, err = c.Do(words...); !isDenial(reply) {
@@ -111,7 +113,7 @@ func (m *memberClient) sendAsNode(c *respclient.Conn, locked bool, words []strin
 		err = replyError(reply)
 	}
 	switch {
-	case secretDiffers: // The member has refused this node, even if the login has then timed out.
+	case secretDiffers:
 		return reply, withCure(unproven, cureSecret)
 	case errors.As(err, new(deniedError)):
 		return reply, withCure(err, m.cureLogin())
@@ -178,15 +180,11 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (_ *re
 }
 
 // logins returns the AUTH commands for a member that has taken no proof. This node's requirepass comes first, and then
-// masterauth, as with a Redis replica. A member that is known to have another secret could never admit this node at its
-// peer port, so it does not get to see masterauth. Its status is still of use, to learn whose cluster that is.
-func (m *memberClient) logins(secretDiffers bool) (all [][]string) {
+// masterauth, as with a Redis replica.
+func (m *memberClient) logins() (all [][]string) {
 	user, own := m.cfg.String("masteruser"), m.cfg.String("requirepass")
 	if own != "" && user == "" {
 		all = append(all, []string{"AUTH", own})
-	}
-	if secretDiffers {
-		return all
 	}
 	for _, secret := range nodeproof.Secrets(m.cfg) {
 		switch {

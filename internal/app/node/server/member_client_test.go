@@ -21,6 +21,8 @@ type scriptedMember struct {
 	toProof, login string
 	// toStranger is the reply to a command without a login, if that is not NOAUTH.
 	toStranger string
+	// toChallenges and toProofs replace the first replies to those commands.
+	toChallenges, toProofs []string
 }
 
 // serve returns the commands that it has got, without their random words.
@@ -30,9 +32,9 @@ func (m scriptedMember) serve(nc net.Conn) (got []string) {
 		line, answer := string(bytes.Join(args, []byte(" "))), reply
 		switch {
 		case strings.HasPrefix(line, "REDOUBT PEER CHALLENGE "):
-			line, answer = "challenge", "+fresh"
+			line, answer = "challenge", next(&m.toChallenges, "+fresh")
 		case strings.HasPrefix(line, "REDOUBT PEER CALL "):
-			line, answer = "proof", m.toProof
+			line, answer = "proof", next(&m.toProofs, m.toProof)
 		case line == m.login:
 			answer, reply = "+OK", "+OK"
 		case strings.HasPrefix(line, "AUTH "):
@@ -44,12 +46,22 @@ func (m scriptedMember) serve(nc net.Conn) (got []string) {
 	return got
 }
 
+func next(replies *[]string, otherwise string) (reply string) {
+	if len(*replies) == 0 {
+		return otherwise
+	}
+	reply, *replies = (*replies)[0], (*replies)[1:]
+	return reply
+}
+
 func TestWhatANodeShowsToAMember(t *testing.T) {
 	const (
 		both                     = "requirepass old masterauth secret"
 		asUser                   = both + " masteruser node"
 		release120, wrong, lacks = "-ERR syntax error", "-WRONGPASS no", "-NOAUTH no secret"
 		restricted               = "-NOPERM no"
+		twoSecrets               = both + " masterauth-alternate next"
+		differs                  = "it has another masterauth. To join, give this node the masterauth"
 	)
 	for name, c := range map[string]struct {
 		settings   string
@@ -66,9 +78,14 @@ func TestWhatANodeShowsToAMember(t *testing.T) {
 		"its user for nodes": {asUser, scriptedMember{toProof: release120, login: "AUTH node secret"}, "challenge, proof, AUTH node secret, REDOUBT STATUS", ""},
 		"it lacks that user": {asUser, scriptedMember{toProof: release120}, "challenge, proof, AUTH node secret", "ACL SETUSER node on"},
 		"it is restricted":   {both, scriptedMember{toProof: release120, toStranger: restricted}, "REDOUBT STATUS, challenge, proof, REDOUBT STATUS", "1.2.0"},
-		"another secret": {
-			both + " masterauth-alternate next", scriptedMember{toProof: wrong}, "challenge, proof, challenge, proof, AUTH old",
-			"it has another masterauth. To join, give this node the masterauth",
+		"no challenge":       {both, scriptedMember{toChallenges: []string{"-ERR no"}}, "challenge, REDOUBT STATUS", "NOAUTH"},
+		"another secret":     {twoSecrets, scriptedMember{toProof: wrong}, "challenge, proof, challenge, proof, REDOUBT STATUS", differs},
+		"another secret, and then none": {
+			twoSecrets, scriptedMember{toProofs: []string{wrong, lacks}}, "challenge, proof, challenge, proof, REDOUBT STATUS", differs,
+		},
+		"another secret, and then no challenge": {
+			twoSecrets, scriptedMember{toProof: wrong, toChallenges: []string{"+fresh", "-ERR no"}},
+			"challenge, proof, challenge, REDOUBT STATUS", differs,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -75,18 +75,20 @@ func Secrets(settings Settings) (all []string) {
 var (
 	// ErrUnavailable says that only a login is left: one side has no secret, or the server does not know the command.
 	ErrUnavailable = errors.New("the server takes no proof of masterauth")
+	// ErrNoChallenge is the ErrUnavailable of a server that does not even give a challenge, as every node does.
+	ErrNoChallenge = fmt.Errorf("%w", ErrUnavailable)
 	// ErrRefused says that the server has a secret, which is none of the caller's.
 	ErrRefused = errors.New("it has another masterauth")
 )
 
-// AskChallenge returns a server's challenge, or ErrUnavailable if the server refuses REDOUBT PEER.
+// AskChallenge returns a server's challenge, or ErrNoChallenge if the server refuses REDOUBT PEER.
 func AskChallenge(c *respclient.Conn, nonce string) (string, error) {
 	reply, err := c.Do("REDOUBT", "PEER", "CHALLENGE", nonce)
 	if hasCode(reply, "DENIED") { // Protected mode says this unasked.
 		reply, err = c.Receive()
 	}
 	if reply.IsError() && !hasCode(reply, "LOADING") {
-		return "", ErrUnavailable
+		return "", ErrNoChallenge
 	}
 	_, err = respclient.Check(reply, err)
 	return reply.Text(), err
@@ -97,11 +99,15 @@ const errUnknownForm = "ERR syntax error"
 
 // Call has a server run one of the subcommands of REDOUBT that nodes send, such as the words "STATUS". It tries the
 // secrets in turn. An error reply of the subcommand is only returned as the value. After ErrUnavailable and ErrRefused
-// the subcommand has not run, and the connection can still log in.
+// the subcommand has not run, and the connection is still usable. A server that has refused one secret cannot take that
+// back by taking no proof of the next.
 func Call(c *respclient.Conn, secrets []string, words ...string) (respclient.Value, error) {
 	failure := ErrUnavailable
 	for _, secret := range secrets {
 		challenge, err := AskChallenge(c, rand.Text())
+		if errors.Is(err, ErrUnavailable) && failure == ErrRefused {
+			break
+		}
 		if err != nil {
 			return respclient.Value{}, err
 		}
@@ -109,7 +115,7 @@ func Call(c *respclient.Conn, secrets []string, words ...string) (respclient.Val
 		reply, err := c.Do(slices.Concat([]string{"REDOUBT", "PEER", "CALL", proof}, words)...)
 		switch {
 		case hasCode(reply, "NOAUTH"), reply.IsError() && reply.Text() == errUnknownForm:
-			return respclient.Value{}, ErrUnavailable
+			return respclient.Value{}, failure
 		case !hasCode(reply, "WRONGPASS"):
 			return reply, err
 		}
