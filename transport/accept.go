@@ -90,7 +90,8 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline) // fails only if the connection is closed
-	conn, binding, err := t.cfg.TLS.accept(ctx, raw)
+	secret := t.cfg.CurrentSecret()
+	conn, binding, err := t.cfg.TLS.accept(ctx, raw, len(secret) > 0)
 	if err != nil {
 		if errors.Is(err, ErrAuth) {
 			linger(raw)
@@ -98,7 +99,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 		return nil, err
 	}
 	var s *stream
-	hs := handshake{rw: conn, secret: t.cfg.CurrentSecret(), alternate: t.cfg.AlternateSecret(), binding: binding, self: t.self()}
+	hs := handshake{rw: conn, secret: secret, alternate: t.cfg.AlternateSecret(), binding: binding, self: t.self()}
 	hs.sparesTLS = t.cfg.TLS != nil && binding == nil
 	hs.keyFiles, hs.requiresKey = t.cfg.KeyFiles, t.requiresKey()
 	hs.verify = func(peer Identity) error { return s.verify(peer) }

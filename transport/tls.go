@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
@@ -25,7 +26,7 @@ type TLSKeys struct {
 }
 
 // TLSConfig makes every connection mutual TLS 1.3, unless it is Optional. A dialed node's certificate must be valid for
-// the dialed host.
+// the dialed host. Without Config.Secret, the dialer's certificate must allow serverAuth too (see checkDialer).
 type TLSConfig struct {
 	// Optional also allows plain text with peers that have no TLS (plain.go). TLS then only encrypts, and no
 	// certificate is verified: Config.Secret authenticates the peer, with proofs that are bound to the TLS session.
@@ -48,7 +49,7 @@ func (c *TLSConfig) client(serverName string) *tls.Config {
 	}
 }
 
-func (c *TLSConfig) server() *tls.Config {
+func (c *TLSConfig) server(hasSecret bool) *tls.Config {
 	keys, clientAuth := c.Keys(), tls.RequireAndVerifyClientCert
 	if c.Optional {
 		clientAuth = tls.NoClientCert
@@ -62,7 +63,36 @@ func (c *TLSConfig) server() *tls.Config {
 		NextProtos: []string{"redoubt-peer"},
 		// Without tickets every connection verifies the certificate afresh, and no session outlives a restart.
 		SessionTicketsDisabled: true,
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			if c.Optional || hasSecret {
+				return nil
+			}
+			return checkDialer(cs.VerifiedChains, keys.Dial)
+		},
 	}
+}
+
+var errClientCertificate = errors.New("its certificate lacks serverAuth, so it may be a client's: " +
+	"give that node one with serverAuth and clientAuth, or give all nodes masterauth")
+
+// checkDialer tells a node from a client of the same CA, if no secret does. A node that itself dials with a client's
+// certificate cannot ask for more, because its peers are set up alike.
+func checkDialer(verified [][]*x509.Certificate, own *tls.Certificate) error {
+	if slices.ContainsFunc(verified, allowsServerAuth) {
+		return nil
+	}
+	if chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...)); err == nil && !allowsServerAuth(chain) {
+		return nil
+	}
+	return errClientCertificate
+}
+
+// allowsServerAuth follows crypto/x509: each certificate of a chain can restrict the usages, unless it lists none.
+func allowsServerAuth(chain []*x509.Certificate) bool {
+	return !slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+		return len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) > 0 &&
+			!slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+	})
 }
 
 func (c *TLSConfig) isOptional() bool { return c != nil && c.Optional }
@@ -70,7 +100,7 @@ func (c *TLSConfig) isRequired() bool { return c != nil && !c.Optional }
 
 // accept and dial run the TLS handshake, bounded by ctx and raw's deadline. They return the TLS connection and its
 // channel binding, or a plain connection and nil if c is nil or allows a dialer's plain text.
-func (c *TLSConfig) accept(ctx context.Context, raw net.Conn) (net.Conn, []byte, error) {
+func (c *TLSConfig) accept(ctx context.Context, raw net.Conn, hasSecret bool) (net.Conn, []byte, error) {
 	plain := c == nil
 	if c.isOptional() {
 		first, unread, err := peek(raw)
@@ -82,7 +112,7 @@ func (c *TLSConfig) accept(ctx context.Context, raw net.Conn) (net.Conn, []byte,
 	if plain {
 		return sockio.Wrap(raw), nil, nil
 	}
-	return secure(ctx, tls.Server(sockio.UnderTLS(raw), c.server()))
+	return secure(ctx, tls.Server(sockio.UnderTLS(raw), c.server(hasSecret)))
 }
 
 func (c *TLSConfig) dial(ctx context.Context, raw net.Conn, addr string) (net.Conn, []byte, error) {

@@ -72,6 +72,21 @@ func TestTLSRefusals(t *testing.T) {
 	}
 }
 
+func TestTLSDialerWithTheCertificateOfAClient(t *testing.T) {
+	ca := newAuthority(t, "ca")
+	keys := ca.node("a", false).Keys()
+	keys.Dial = &ca.IssueForClient("app").Certificate
+	asClient, asNode := withTLS(&TLSConfig{Keys: func() TLSKeys { return keys }}), withTLS(ca.node("b", false))
+
+	a, b := startNode(t, "a", asClient, noSecret), startNode(t, "b", asNode, noSecret)
+	_, err := a.echo(b.Addr(), "hi")
+	wantErr(t, err, ErrAuth, "bad certificate")
+	testenv.Eventually(t, "b logs why", func() bool { return b.log.Has("lacks serverAuth") })
+
+	a.mustEcho(t, startNode(t, "c", asClient, noSecret).Addr(), "both have a second certificate")
+	startNode(t, "d", asClient, secret("s")).mustEcho(t, startNode(t, "e", asNode, secret("s")).Addr(), "the secret decides")
+}
+
 // New keys apply to new connections, and existing connections keep working.
 func TestTLSKeysReplaced(t *testing.T) {
 	before, after := newAuthority(t, "before"), newAuthority(t, "after")

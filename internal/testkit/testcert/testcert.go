@@ -43,6 +43,14 @@ func (c *Cert) IssueFor(names ...string) *Cert {
 	return create(c.t, c, c.template(names, nil))
 }
 
+// IssueForClient signs a certificate that no server can use.
+func (c *Cert) IssueForClient(name string) *Cert {
+	c.t.Helper()
+	template := c.template([]string{name}, nil)
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	return create(c.t, c, template)
+}
+
 // IssueLasting is Issue for a certificate whose whole lifetime begins now.
 func (c *Cert) IssueLasting(life time.Duration, name string, ips ...net.IP) *Cert {
 	c.t.Helper()
