@@ -92,6 +92,9 @@ check_safe_defaults() {
 	renders 2 '"secretName":"mine"' tls.peerSecret=mine # for the nodes, and for the check of their settings
 	renders 0 'kubernetes.io/tls' tls.peerSecret=mine
 	renders 0 peer-tls tls.peerSecret=mine,tls.secret=certs
+	renders 2 http-tls=yes tls.secret=certs
+	renders 4 'scheme: \(HTTPS\|https\)' tls.secret=certs,podMonitor.enabled=true
+	renders 0 'http-tls=yes\|scheme: \(HTTPS\|https\)' 'tls.secret=certs,podMonitor.enabled=true,config=http-tls no'
 }
 if [ "${1:-}" = -write ]; then
 	text=$(manifest)

@@ -20,7 +20,7 @@ func TestSmallLimits(t *testing.T) {
 }
 
 func TestProbesAndScrapesFollowHTTPTLS(t *testing.T) {
-	manifest := newRelease(t).render("tls.secret=certs", "config=http-tls yes", "podMonitor.enabled=true")
+	manifest := newRelease(t).render("tls.secret=certs", "podMonitor.enabled=true")
 	if probes := strings.Count(manifest, "httpGet:"); probes == 0 || strings.Count(manifest, "scheme: HTTPS") != probes {
 		t.Error("a probe speaks plain HTTP")
 	}

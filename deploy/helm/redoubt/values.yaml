@@ -66,7 +66,7 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt, as created by cert-manager. The certificate needs serverAuth and
   # clientAuth, and must cover NAME-nodes.NAMESPACE.svc.CLUSTERDOMAIN, *.NAME-nodes.NAMESPACE.svc.CLUSTERDOMAIN and the
   # name that clients use. It enables TLS on the client ports and between nodes. A renewed Secret is loaded without a restart.
-  # With "http-tls yes" in config, the HTTP port uses it too, and the probes and the PodMonitor follow.
+  # The HTTP port, the probes and the PodMonitor use it too, unless config has "http-tls no".
   # With shards, it must also cover both names of NAME-shard2-nodes and so on.
   secret: ""
   # Whether clients must present a certificate: no, yes or optional.

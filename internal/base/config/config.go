@@ -185,11 +185,11 @@ func (c *Config) JoinAddrs() []string {
 	return addrs
 }
 
-var writeTimeoutIndex = byName["write-timeout-ms"].index
+var writeTimeoutIndex, httpTLSIndex = byName["write-timeout-ms"].index, byName["http-tls"].index
 
 // choiceMatters reports whether a setting can act differently once it is given, even with its default value.
 func choiceMatters(index int) bool {
-	return index == writeTimeoutIndex || index == followerReadsIndex || index == serveStaleIndex
+	return index == writeTimeoutIndex || index == followerReadsIndex || index == serveStaleIndex || index == httpTLSIndex
 }
 
 // StandaloneWriteTimeout returns how long a write may take at the standalone port. That is write-timeout-ms if it was

@@ -172,7 +172,9 @@ request is lowered to the limit, and any other is refused here with the reason.
 {{- toYaml $resources }}
 {{- end }}
 
-{{- /* Prints "yes" if the nodes' settings have http-tls, so that probes and scrapes must use HTTPS. */ -}}
+{{- /* Prints "yes" if the HTTP port has TLS, so that probes and scrapes must use HTTPS. A line in config decides first. */ -}}
 {{- define "redoubt.httpTLS" -}}
-{{- if regexMatch `(?im)^\s*http-tls\s+["']?yes` (.Values.config | default "") }}yes{{ end }}
+{{- $config := .Values.config | default "" }}
+{{- if regexMatch `(?im)^\s*http-tls\s+["']?yes` $config }}yes
+{{- else if and .Values.tls.secret (not (regexMatch `(?im)^\s*http-tls\s` $config)) }}yes{{ end }}
 {{- end }}

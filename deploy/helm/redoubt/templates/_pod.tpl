@@ -13,6 +13,10 @@
 {{- if .Values.httpApi }}
 - --{{ if .Values.tls.secret }}tls-{{ end }}http-api-port=8079
 {{- end }}
+{{- /* As an argument it changes together with the probes. A pod that still has plain probes may read the new file. */}}
+{{- if include "redoubt.httpTLS" . }}
+- --http-tls=yes
+{{- end }}
 {{- if .Values.allowRollback }}
 - --auto-finalize-upgrade=no
 {{- end }}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -17,6 +18,19 @@ type credentials struct{ user, password string }
 // which would also admit a foreign page whose domain resolves to this port. Such a page sends its domain as Host, so
 // passwordless requests must use an IP address or localhost.
 var errHost = errors.New("without a password, open this port by its IP address or as localhost")
+
+const plainTextRefusal = "this node serves its clients only with TLS, so it takes no login in plain text from another " +
+	"machine: set http-tls yes, or http-tls no if something else encrypts this traffic"
+
+// isFromThisMachine also recognizes a client that has dialed one of the machine's outer addresses.
+func isFromThisMachine(r *http.Request) bool {
+	remote, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil {
+		return false
+	}
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return remote.Addr().IsLoopback() || local != nil && local.AddrPort().Addr().Unmap() == remote.Addr()
+}
 
 // commandTimeout bounds a console command. It exceeds the 15 s that the node allows an operation.
 const commandTimeout = 20 * time.Second

@@ -43,7 +43,26 @@ func (s *Server) handler() http.Handler {
 	m.HandleFunc("POST /api/do", s.withSession(s.operate))
 	m.HandleFunc("POST /api/backup", s.beginBackup)
 	m.HandleFunc("GET /api/backup/{token}", s.sendBackup)
-	return s.withSecurityHeaders(m)
+	return s.withSecurityHeaders(s.withoutRemoteLogins(m))
+}
+
+// withoutRemoteLogins enforces Options.LocalOnly. It refuses the console's page too, and asks for no basic
+// authentication, so that nobody is invited to send a password.
+func (s *Server) withoutRemoteLogins(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		open := false
+		switch r.URL.Path {
+		case "/healthz", "/readyz", "/leader", "/follower":
+			open = true
+		case "/metrics", "/targets":
+			open = s.o.OpenMetrics()
+		}
+		if s.o.LocalOnly && !open && !isFromThisMachine(r) {
+			http.Error(w, plainTextRefusal, http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // forMonitoring serves those who may read the metrics.

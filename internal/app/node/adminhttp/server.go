@@ -19,12 +19,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/sockio"
 )
 
-// Options configures a Server. All fields except TLS and Logger are required.
+// Options configures a Server. All fields except TLS, LocalOnly and Logger are required.
 type Options struct {
 	Addr string // listen address
 	// Listen, unless it is nil, replaces net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
 	TLS    *tls.Config
+	// LocalOnly gives other machines only what needs no login: the health checks, and the metrics if they are open.
+	LocalOnly bool
 	// Connect opens a connection to the node's RESP server that appears to come from the given client.
 	Connect func(client net.Addr) (net.Conn, error)
 	// Users returns the users that are in effect, and Databases the numbers of the databases that have keys.

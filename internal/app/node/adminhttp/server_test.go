@@ -39,10 +39,15 @@ func (echoHistory) Window(span time.Duration) ([]byte, error) { return json.Mars
 
 func start(t *testing.T, lines ...string) *port {
 	t.Helper()
+	return startWith(t, func(*adminhttp.Options) {}, lines...)
+}
+
+func startWith(t *testing.T, change func(*adminhttp.Options), lines ...string) *port {
+	t.Helper()
 	node := resptest.Start(t, lines...)
 	p := &port{t: t, connect: node.Connect}
 	p.health.Store(&adminhttp.Health{})
-	s, err := adminhttp.Listen(adminhttp.Options{
+	o := adminhttp.Options{
 		Addr: "127.0.0.1:0", Health: func() adminhttp.Health { return *p.health.Load() },
 		Connect: func(client net.Addr) (net.Conn, error) {
 			if p.far.Load() {
@@ -67,7 +72,9 @@ func start(t *testing.T, lines ...string) *port {
 			st := cluster.ClusterStatus{Problems: []string{"the archive fails"}, Members: []cluster.MemberStatus{parked}}
 			return []shard.Members{{Shard: "told", Status: st, Told: true}, {Shard: "silent"}}
 		},
-	})
+	}
+	change(&o)
+	s, err := adminhttp.Listen(o)
 	testenv.Must(t, err)
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {

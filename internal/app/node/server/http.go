@@ -47,7 +47,7 @@ func (s *server) startHTTP() error {
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
 		Activity: members.Collect, Users: s.resp.Users, Databases: s.databasesInUse, Targets: s.newTargetLister().List,
 		History: history.New(s.node.ClusterDetail, s.node.Leader, s.dir, s.log),
-		Shards:  s.shards.Status, OtherShards: s.shards.OtherMembers,
+		Shards:  s.shards.Status, OtherShards: s.shards.OtherMembers, LocalOnly: httpIsLocalOnly(s.cfg),
 	}
 	if s.http, err = adminhttp.Listen(o); err != nil {
 		return addPortHint(err, "http-port")

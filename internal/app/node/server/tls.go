@@ -101,6 +101,13 @@ func clientTLS(cfg *config.Config, k *certreload.Reloader) *tls.Config {
 // httpUsesTLS reports whether the HTTP port speaks TLS.
 func httpUsesTLS(cfg *config.Config) bool { return cfg.Int("http-port") != 0 && cfg.Bool("http-tls") }
 
+// httpIsLocalOnly reports whether the HTTP port would be the only one that takes passwords in plain text, although the
+// operator has not asked for that.
+func httpIsLocalOnly(cfg *config.Config) bool {
+	plainPort := cfg.Int("port") != 0 || cfg.Int("standalone-port") != 0 || cfg.Int("http-api-port") != 0
+	return cfg.ClientTLS() && !plainPort && !cfg.Bool("http-tls") && !cfg.Given("http-tls")
+}
+
 // openKeys is openTLS for a node that starts.
 func (s *server) openKeys() error {
 	refusesPlain, err := peertls.WasRefusing(s.dir.Stable())
