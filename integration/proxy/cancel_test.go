@@ -54,3 +54,29 @@ func TestAbandonedWriteIsCancelledWhereverItsSlotGoes(t *testing.T) {
 	resume()
 	later.expect("GET a", "first,later")
 }
+
+func TestCancellationAfterAChangeOfThePassword(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	p := c.StartProxy()
+	block := func(user string) client {
+		c.Do("ACL", "SETUSER", user, "on", ">old", "~*", "+@all")
+		worker := dial(t, p.Addr)
+		worker.expect("AUTH "+user+" old; BLPOP q 0", "OK")
+		awaitBlocked(t, c.Nodes[0], 1)
+		c.Do("ACL", "SETUSER", user, "<old", ">new")
+		return worker
+	}
+
+	worker := block("ann")
+	dial(t, p.Addr).expect("AUTH ann new", "OK")
+	testenv.Must(t, worker.Close())
+	c.Await("the newer login cancels the pop", func() bool { return p.Metric("batches_fenced_total") == 1 })
+	awaitBlocked(t, c.Nodes[0], 0)
+
+	testenv.Must(t, block("bob").Close())
+	c.Await("no password works", func() bool { return p.Metric("batches_unfenced_total") == 1 })
+	dial(t, p.Addr).expect("AUTH bob new; RPUSH q job; LLEN q", "OK; 1; 1")
+	if p.Metric("batches_fenced_total") != 2 {
+		t.Error("the first write with the new password has not waited for the cancellation")
+	}
+}

@@ -38,12 +38,17 @@ func testAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
 
 	// A fence that cannot be had does not hold up the others, and no password is tried twice. The fencer is still logged in
 	// as app, so it needs no password of that user.
-	for i, user := range []string{"app", "ann", "bob", "ann", "bob"} {
-		worker := dial(t, p.Addr)
+	users := []string{"app", "ann", "bob", "ann", "bob"}
+	var workers []client
+	for i, user := range users {
+		workers = append(workers, dial(t, p.Addr))
 		c.Do("ACL", "SETUSER", user, "on", ">old", "~*", "+blpop")
-		worker.expect("AUTH "+user+" old; BLPOP q 0", "OK")
+		workers[i].expect("AUTH "+user+" old", "OK")
+	}
+	for i, worker := range workers {
+		worker.send("BLPOP q 0")
 		awaitBlocked(t, c.Nodes[0], 1)
-		c.Do("ACL", "SETUSER", user, "<old")
+		c.Do("ACL", "SETUSER", users[i], "resetpass")
 		testenv.Must(t, worker.Close())
 		c.Await("the fence has ended", func() bool {
 			return p.Metric("batches_fenced_total") == 2 && p.Metric("batches_unfenced_total") == int64(i)

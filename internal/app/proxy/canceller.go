@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"strings"
@@ -32,14 +33,14 @@ type canceller struct {
 	conns []*cancelConn
 	// refused says when logins have failed. A node answers repeated failures ever more slowly, which also bounds the
 	// map.
-	refused map[string]time.Time
+	refused map[relay.Login]time.Time
 	warned  map[string]time.Time
 	// busySince is when the oldest cancellations were first tried, or nil. Any goroutine may read it.
 	busySince atomic.Pointer[time.Time]
 }
 
 func newCanceller(p *Proxy, s *shard) *canceller {
-	cc := &canceller{proxy: p, shard: s, refused: map[string]time.Time{}, warned: map[string]time.Time{}}
+	cc := &canceller{proxy: p, shard: s, refused: map[relay.Login]time.Time{}, warned: map[string]time.Time{}}
 	cc.conns = []*cancelConn{{proxy: p, shard: s}}
 	if p.cfg.ShareCert == ShareLogin {
 		cc.conns = append(cc.conns, &cancelConn{proxy: p, shard: s})
@@ -97,7 +98,7 @@ func (cc *canceller) insist(cancellations []relay.Cancellation) (_ []outcome, en
 		case isReply && relay.Lasting(string(reply)):
 			p.counts.uncancelled.Add(int64(len(cancellations)))
 			cc.warn("a node refuses to cancel writes that were given up, so they may still run; "+
-				"their password may have changed", err)
+				"their password may have changed, and the proxy then tries again when their user logs in", err)
 			return nil, true
 		case cc.overdue():
 			cc.warn(cancelOverdue, err)
@@ -124,28 +125,54 @@ func (cc *canceller) report(cancellations []relay.Cancellation, outcomes []outco
 }
 
 // try sends cancellations that have one login. A link exists only for its user, but any password of that user will do.
+// If the error says that none has worked, the cancellations come again after that user's next login.
 func (cc *canceller) try(cancellations []relay.Cancellation) ([]outcome, error) {
-	c := cc.conns[0]
-	if cancellations[0].Login == "" {
+	c, own, user := cc.conns[0], relay.Login{Command: cancellations[0].Login}, cancellations[0].User()
+	if own.Command == "" {
 		c = cc.conns[len(cc.conns)-1]
 	}
 	// RESET names no user, but is needed all the same, because it drops the login of a certificate.
-	if user := cancellations[0].User(); c.user != user || (user == "" && cancellations[0].Login != "") {
-		if err := cc.logIn(c, cancellations[0]); err != nil {
+	needsLogin := c.user != user || (user == "" && own.Command != "")
+	all, user := &cc.proxy.shared.Cancellations, cmp.Or(user, "default")
+	if newest := all.NewestLogin(user); newest.Command == own.Command {
+		own = newest // If it is refused, it is not sent a second time below.
+	}
+	outcomes, err := cc.send(c, own, needsLogin, cancellations)
+	if c != cc.conns[0] { // The certificate names the user, so no password stands for it.
+		return outcomes, err
+	}
+	for needsPassword(err) {
+		newest := all.NewestLogin(user)
+		if newest.Command != "" {
+			outcomes, err = cc.send(c, newest, true, cancellations)
+		}
+		if needsPassword(err) && all.Postpone(cancellations, user, newest) {
+			break
+		}
+	}
+	return outcomes, err
+}
+
+func needsPassword(err error) bool { return isReplyOf(err, "WRONGPASS ") || isReplyOf(err, "NOAUTH ") }
+
+func (cc *canceller) send(c *cancelConn, login relay.Login, needsLogin bool, cancellations []relay.Cancellation) ([]outcome, error) {
+	if needsLogin {
+		if err := cc.logIn(c, login); err != nil {
 			return nil, err
 		}
 	}
 	return c.cancel(cancellations)
 }
 
-func (cc *canceller) logIn(c *cancelConn, cancellation relay.Cancellation) error {
-	maps.DeleteFunc(cc.refused, func(_ string, at time.Time) bool { return time.Since(at) >= refusedLoginPause })
-	if _, refused := cc.refused[cancellation.Login]; refused {
+// logIn tries a refused password again at once if an application has logged in with it since.
+func (cc *canceller) logIn(c *cancelConn, login relay.Login) error {
+	maps.DeleteFunc(cc.refused, func(_ relay.Login, at time.Time) bool { return time.Since(at) >= refusedLoginPause })
+	if _, refused := cc.refused[login]; refused {
 		return respclient.ReplyError("WRONGPASS the password was refused a moment ago")
 	}
-	err := c.logIn(cancellation)
+	err := c.logIn(relay.Cancellation{Login: login.Command})
 	if isReplyOf(err, "WRONGPASS ") {
-		cc.refused[cancellation.Login] = time.Now()
+		cc.refused[login] = time.Now()
 	}
 	return err
 }

@@ -31,6 +31,10 @@ type Cancellations struct {
 	raised   uint64     // counts all barriers so far, and gives them their numbers
 	barriers []*barrier // the oldest first
 	waiters  map[Ports]ticket
+	// logins and postponed serve the cancellations whose password no longer works (logins.go).
+	logins    map[string]Login
+	loggedIn  uint64 // counts all logins so far, and gives them their numbers
+	postponed []postponed
 }
 
 // Cancellation names a batch that must be closed, so that its remaining units can never run, and whose undelivered
@@ -45,6 +49,7 @@ type Cancellation struct {
 	From   int
 	Pops   bool
 	marked *markedBatch
+	scope  scope
 }
 
 // User returns the name of the user as whom Login logs in with a password. It returns "" if there is no such login.
@@ -130,6 +135,11 @@ func (f *Cancellations) raise(s scope) *barrier {
 func (f *Cancellations) order(earlier *barrier, s scope, cancellation Cancellation) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.orderLocked(earlier, s, cancellation)
+}
+
+func (f *Cancellations) orderLocked(earlier *barrier, s scope, cancellation Cancellation) {
+	cancellation.scope = s
 	if s.shard.removed {
 		cancellation.Ran(time.Time{}, -1)
 		return

@@ -357,7 +357,11 @@ func (s *Session) answer(reply []byte) {
 		s.diverge()
 	}
 	s.report(head, reply)
+	before := s.Login()
 	s.state.note(head, s.in.head(), reply)
+	if login := s.Login(); login != before && login != 0 && !s.client.Own {
+		s.shared.Cancellations.noteLogin(s.state.user, s.state.login)
+	}
 	if fromNode {
 		s.node.revision = s.state.revision
 		s.node.tracks = s.state.cache.tracking
