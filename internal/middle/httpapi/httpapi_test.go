@@ -169,9 +169,28 @@ func TestWebPagesAreKeptOut(t *testing.T) {
 		a.dial(t, "app:pw").expect("GET /get/k", "", `200 {"result":null}`)
 	}, "user app on >pw ~* +@all")
 
-	c := startNode(t, "requirepass pw", "user free on nopass +@all").dial(t, "free:any")
-	c.host = "rebound.example.com"
-	c.expect("GET /ping", "", "403 ...")
+}
+
+func TestWebPagesCannotUseANamedUser(t *testing.T) {
+	forBoth(t, func(t *testing.T, a api) {
+		c := a.dial(t, "free:any")
+		c.expect("GET /ping", "", "200 ...")
+		c.host = "rebound.example.com"
+		c.expect("GET /ping", "", "403 ...")
+		c.expect("GET /ping", "", "403 ...")
+		for range 3 {
+			c := a.dial(t, "app:secret")
+			c.host = "db.example.com"
+			c.expect("GET /acl/whoami", "", `200 {"result":"app"}`)
+		}
+		admin := a.Dial(t)
+		do(t, admin, "AUTH", "pw")
+		stats, err := admin.Do("INFO", "stats")
+		testenv.Must(t, err)
+		if text := stats.Text(); !strings.Contains(text, "denied_auth:0\r") && !strings.Contains(text, "denied_auth:1\r") {
+			t.Errorf("a token has caused more than one failed login:\n%s", text)
+		}
+	}, "requirepass pw", "user free on nopass +@all", "user app on >secret +@all")
 }
 
 // remoteListener makes its clients seem to be on another machine.

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certuser"
@@ -21,6 +23,8 @@ type login struct {
 	accounts Accounts
 	// anonymous is set if the token has proved nothing, because its user needs no password.
 	anonymous bool
+	// unjudged is set if the token names a user of whom no accounts tell whether it needs a password.
+	unjudged bool
 }
 
 // A page can make its own name resolve to this server, and may then set any header. Only Host gives it away.
@@ -42,9 +46,53 @@ func (x *exchange) logIn(token string) *refusal {
 			return refused
 		}
 	}
-	if x.client.session.login.anonymous && !isLoopback(x.r.Host) {
+	switch s := x.client.session; {
+	case isLoopback(x.r.Host):
+	case s.login.anonymous:
 		return errForeignHost
+	case s.login.unjudged:
+		return x.srv.secretTokens.judge(s)
 	}
+	return nil
+}
+
+// secretTokensMax bounds the tokens in secretTokens.
+const secretTokensMax = 4096
+
+// secretTokens has the hashes of the tokens that have turned out to hold a real password. No web page can know those.
+type secretTokens struct {
+	trying sync.Mutex // lets a crowd with the same token cause only one trial
+	known  sync.Map
+	count  int
+}
+
+// judge refuses a session whose user accepts any password. Without the accounts, only a trial with a random one shows
+// that. A node logs and delays the failure, so each token is tried only once.
+func (t *secretTokens) judge(s *session) *refusal {
+	hash := sha256.Sum256([]byte(s.login.token))
+	if _, ok := t.known.Load(hash); ok {
+		return nil
+	}
+	t.trying.Lock()
+	defer t.trying.Unlock()
+	if _, ok := t.known.Load(hash); ok {
+		return nil
+	}
+	name, _, _ := strings.Cut(s.login.token, ":")
+	reply, ok := s.call(respclient.AppendCommand(nil, "AUTH", name, rand.Text()))
+	switch {
+	case !ok:
+		return errNoSession
+	case !isError(reply):
+		return errForeignHost
+	case !bytes.HasPrefix(reply, []byte("-WRONGPASS ")):
+		return loginRefusal(string(errorText(reply)))
+	}
+	if t.count++; t.count > secretTokensMax {
+		t.known.Clear()
+		t.count = 1
+	}
+	t.known.Store(hash, nil)
 	return nil
 }
 
@@ -107,6 +155,8 @@ func (x *exchange) authenticate(s *session, token string, accounts Accounts) *re
 			x.srv.plainToken.Store(&hash)
 		case !plain && accounts.Users != nil:
 			s.login.anonymous = accounts.Users.Get(args[1]).NoPass
+		case !plain:
+			s.login.unjudged = true
 		}
 		return nil
 	}

@@ -93,7 +93,8 @@ type Server struct {
 	memoryMax atomic.Int64
 	dropped   atomic.Int64
 	// plainToken is the hash of the last token that had a colon, and yet was the default user's password.
-	plainToken atomic.Pointer[[sha256.Size]byte]
+	plainToken   atomic.Pointer[[sha256.Size]byte]
+	secretTokens secretTokens
 
 	clients     sync.Map // the *client of each net.Conn
 	connections atomic.Int64
