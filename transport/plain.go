@@ -32,7 +32,7 @@ var (
 	// ErrPlainRefused is the ErrAuth for a node without TLS and one that refuses plain text. Both sides get it.
 	ErrPlainRefused = fmt.Errorf("%w: %s: give the node without "+
 		"TLS release 1.3.0 or later, tls-cert-file and tls-key-file, and leave out node-tls; or allow plain text again "+
-		"with CONFIG SET auto-finalize-upgrade no at a member that uses TLS", ErrAuth, plainRefusedText)
+		"with CONFIG SET node-allow-plain-text yes at a member that uses TLS", ErrAuth, plainRefusedText)
 )
 
 // wrongForm is the error of a dial that might succeed with TLS in place of plain text, or the other way round.

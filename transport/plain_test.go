@@ -94,7 +94,7 @@ func TestRefusePlain(t *testing.T) {
 	a.RefusePlain(true)
 	plain.expectPlain(t, 0, 0)
 	wantErr(t, a.Handshake(t.Context(), plain.Addr()), ErrPlainRefused, "plain text is refused")
-	wantErr(t, plain.Handshake(t.Context(), a.Addr()), ErrPlainRefused, "auto-finalize-upgrade no at a member that uses TLS")
+	wantErr(t, plain.Handshake(t.Context(), a.Addr()), ErrPlainRefused, "node-allow-plain-text yes at a member that uses TLS")
 	if own, _ := a.PlainPeers(); len(own) > 0 {
 		t.Errorf("a refused peer counts as connected: %v", own)
 	}

@@ -68,7 +68,7 @@ var settingsWithoutTrial = map[string]string{
 	"it decides who is let in, whatever the data": `protected-mode tls-cert-file tls-key-file
 		tls-key-file-pass tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-ca-cert-file tls-ca-cert-dir
 		tls-auth-clients tls-auth-clients-user tls-protocols tls-ciphers tls-ciphersuites tls-session-caching
-		tls-session-cache-timeout`,
+		tls-session-cache-timeout node-allow-plain-text`,
 	"it has only one value": `bind-source-addr`,
 }
 

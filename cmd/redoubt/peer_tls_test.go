@@ -60,7 +60,7 @@ func TestNodesTurnToTLSOneByOne(t *testing.T) {
 		return m.Refuses
 	})
 	refused, _ := st.Member(last.id)
-	testenv.Contains(t, strings.Join(refused.Problems, "; "), "plain text is refused", "CONFIG SET auto-finalize-upgrade no")
+	testenv.Contains(t, strings.Join(refused.Problems, "; "), "plain text is refused", "CONFIG SET node-allow-plain-text yes")
 	for _, n := range []*node{first, last} {
 		status := awaitStatus(n, "plain text is refused")
 		_, roll, _ := run(t, "cluster", "roll", "--addr", n.resp, "--restart-command", "false")
@@ -70,8 +70,8 @@ func TestNodesTurnToTLSOneByOne(t *testing.T) {
 		}
 	}
 
-	nodes[1].expect("OK", "CONFIG", "SET", "auto-finalize-upgrade", "no")
+	nodes[1].expect("OK", "CONFIG", "SET", "node-allow-plain-text", "yes")
 	first.awaitOutput("takes plain text again")
-	awaitCheck("Leave that while you need a rollback, or while a node is to run without TLS")
+	awaitCheck("node-allow-plain-text")
 	awaitCheck("it talks to n3 in plain text")
 }

@@ -23,6 +23,7 @@ var tlsSettings = []*Setting{
 	enum("tls-auth-clients-user", "off", "field of the client certificate that selects the ACL user", "off", "CN", "URI").compared(),
 	boolean("tls-replication", false, "TLS between the nodes; the same as node-tls").needsRestart().clusterWide(),
 	boolean("tls-cluster", false, "refuse to start unless the node can use TLS with other nodes").needsRestart(),
+	boolean("node-allow-plain-text", false, "without node-tls, admit nodes that have no certificate, even after all members have used TLS").compared(),
 	boolean("import-tls", false, "use TLS when REPLICAOF imports from a Redis"),
 	text("tls-protocols", "", "TLS versions for clients, from TLSv1 TLSv1.1 TLSv1.2 TLSv1.3; empty for the last two; nodes always use 1.3").
 		checked("some of TLSv1 TLSv1.1 TLSv1.2 TLSv1.3, without a gap", func(v *value) error {

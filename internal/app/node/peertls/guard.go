@@ -3,7 +3,8 @@
 //
 // Such a node asks the other members once a second whether they need plain text. If all say no, it refuses plain text,
 // and stores that. If one says yes, or it needs plain text itself, it takes plain text again. Silence changes nothing,
-// and a member that is refused cannot answer. So a member that is down neither begins the refusal nor ends it.
+// and a member that is refused cannot answer. So a member that is down neither begins the refusal nor ends it. The same
+// holds for a member that may still be rolled back to a release without TLS.
 package peertls
 
 import (
@@ -21,7 +22,8 @@ import (
 )
 
 const (
-	// method asks a member whether it needs plain text: nothing -> one byte, 1 if it does. Release 1.2.0 lacks it.
+	// method asks a member whether it needs plain text: nothing -> one byte, 1 if it does, 0 if it does not, and 2
+	// if it may be rolled back. Release 1.2.0 lacks it.
 	method = 47
 
 	askInterval = time.Second
@@ -62,8 +64,10 @@ type Config struct {
 	Store     Store
 	Transport Transport
 	// Final reports whether the operator has given up the rollback to a release that speaks only plain text.
-	Final  func() bool
-	Logger *slog.Logger
+	Final func() bool
+	// AllowsPlain reports whether the operator has asked that plain text is taken.
+	AllowsPlain func() bool
+	Logger      *slog.Logger
 }
 
 // Guard keeps the refusal of one node. It is safe for concurrent use, but only one goroutine may call Run.
@@ -91,8 +95,11 @@ func Start(cfg Config) (*Guard, error) {
 	g.refuses.Store(was)
 	cfg.Transport.RefusePlain(was)
 	cfg.Transport.Handle(method, func(transport.Identity, []byte) ([]byte, error) {
-		if g.needsPlain() {
+		switch {
+		case g.needsPlain():
 			return []byte{1}, nil
+		case !cfg.Final():
+			return []byte{2}, nil
 		}
 		return []byte{0}, nil
 	})
@@ -123,7 +130,7 @@ func (g *Guard) needsPlain() bool {
 		return g.cfg.Mode == PlainOnly
 	}
 	peers, _ := g.cfg.Transport.PlainPeers()
-	return len(peers) > 0 || !g.cfg.Final()
+	return len(peers) > 0 || g.cfg.AllowsPlain()
 }
 
 // Run follows the answers of the other members until ctx ends.
@@ -144,7 +151,7 @@ func (g *Guard) decide(ctx context.Context, others []transport.Target) error {
 			answers <- answer{err == nil && string(resp) == "\x01", err == nil && string(resp) == "\x00"}
 		})
 	}
-	anyNeeds, allAgree := false, len(others) > 0
+	anyNeeds, allAgree := false, len(others) > 0 && g.cfg.Final()
 	for range others {
 		select {
 		case a := <-answers:
@@ -160,7 +167,7 @@ func (g *Guard) set(refuse bool) error {
 	if refuse == g.Refuses() {
 		return nil
 	}
-	value, text := "no", "the peer port takes plain text again, because a node needs it or auto-finalize-upgrade is off"
+	value, text := "no", "the peer port takes plain text again, because a node needs it or has node-allow-plain-text"
 	if refuse {
 		value, text = "yes", "all members use TLS, so the peer port refuses plain text from now on"
 	}

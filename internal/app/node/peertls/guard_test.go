@@ -12,10 +12,10 @@ import (
 
 // node is a store and a transport. The address of a member is its answer, and one without an address is silent.
 type node struct {
-	stored        []byte
-	refused       bool
-	plain, shards []transport.Identity
-	answer        func(transport.Identity, []byte) ([]byte, error)
+	stored          []byte
+	refused, allows bool
+	plain, shards   []transport.Identity
+	answer          func(transport.Identity, []byte) ([]byte, error)
 }
 
 func (n *node) Get([]byte) ([]byte, error)                     { return n.stored, nil }
@@ -34,32 +34,35 @@ func (n *node) Go(to transport.Target, _ byte, _ []byte, _ time.Time, done func(
 }
 
 func (n *node) start(t *testing.T, mode Mode, final bool) *Guard {
-	g, err := Start(Config{mode, n, n, func() bool { return final }, slog.New(slog.DiscardHandler)})
+	g, err := Start(Config{mode, n, n, func() bool { return final }, func() bool { return n.allows }, slog.New(slog.DiscardHandler)})
 	testenv.Must(t, err)
 	return g
 }
 
 func TestRefusal(t *testing.T) {
-	const yes, no, silent = "\x01", "\x00", ""
+	const yes, no, notYet, silent = "\x01", "\x00", "\x02", ""
 	for name, c := range map[string]struct {
 		before              string
 		answers             []string
 		rollback, plainPeer bool
+		allows              bool
 		want                bool
 	}{
-		"all use TLS":                  {answers: []string{no, no}, want: true},
-		"alone":                        {},
-		"a member is down":             {answers: []string{no, silent}},
-		"a member needs plain text":    {answers: []string{yes, no}},
-		"a node joins in plain text":   {answers: []string{no, no}, plainPeer: true},
-		"a rollback is kept open":      {answers: []string{no, no}, rollback: true},
-		"a restart while all are down": {before: "yes", answers: []string{silent, silent}, want: true},
-		"the last member":              {before: "yes", want: true},
-		"a member ends the refusal":    {before: "yes", answers: []string{silent, yes}},
-		"the operator ends it":         {before: "yes", rollback: true},
+		"all use TLS":                    {answers: []string{no, no}, want: true},
+		"alone":                          {},
+		"a member is down":               {answers: []string{no, silent}},
+		"a member needs plain text":      {answers: []string{yes, no}},
+		"a node joins in plain text":     {answers: []string{no, no}, plainPeer: true},
+		"a rollback is kept open":        {answers: []string{no, no}, rollback: true},
+		"a restart while all are down":   {before: "yes", answers: []string{silent, silent}, want: true},
+		"the last member":                {before: "yes", want: true},
+		"a member ends the refusal":      {before: "yes", answers: []string{silent, yes}},
+		"the operator ends it":           {before: "yes", allows: true},
+		"a member keeps a rollback open": {answers: []string{no, notYet}},
+		"the next upgrade is held back":  {before: "yes", answers: []string{no, notYet}, rollback: true, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &node{stored: []byte(c.before)}
+			n := &node{stored: []byte(c.before), allows: c.allows}
 			if c.plainPeer {
 				n.plain = make([]transport.Identity, 1)
 			}
@@ -73,7 +76,8 @@ func TestRefusal(t *testing.T) {
 			if n.refused != c.want || restarted.refused != c.want {
 				t.Errorf("refuses: %v, and after a restart: %v", n.refused, restarted.refused)
 			}
-			if answer, _ := n.answer(transport.Identity{}, nil); (string(answer) == yes) != (c.rollback || c.plainPeer) {
+			if answer, _ := n.answer(transport.Identity{}, nil); (string(answer) == yes) != (c.allows || c.plainPeer) ||
+				(string(answer) == notYet) != c.rollback {
 				t.Errorf("it answers %q", answer)
 			}
 		})

@@ -28,7 +28,7 @@ func isAuto(addr string) bool { return strings.HasPrefix(strings.ToLower(addr)+"
 func (s *server) reviewTLS(r *config.Review, next *config.Config, keys *certreload.Reloader, refusesPlain bool) {
 	if refusesPlain && !next.NodeTLS() && !next.OffersNodeTLS() {
 		r.AddError("after a restart it would speak only plain text, which the other nodes refuse: first run " +
-			"CONFIG SET auto-finalize-upgrade no")
+			"CONFIG SET node-allow-plain-text yes")
 	}
 	if keys == nil || s.keys == nil {
 		return

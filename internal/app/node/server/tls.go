@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/netio/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -143,9 +144,15 @@ func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
 func (s *server) guardPeerPort() (err error) {
 	s.peerPort.Guard, err = peertls.Start(peertls.Config{
 		Mode: peerMode(s.cfg, s.keys), Store: s.dir.Stable(), Transport: s.transport, Logger: s.log,
-		Final: s.cfg.Live("auto-finalize-upgrade").Bool,
+		Final: s.staysAboveRelease120, AllowsPlain: s.cfg.Live("node-allow-plain-text").Bool,
 	})
 	return err
+}
+
+// staysAboveRelease120 reports whether the node will not be rolled back to the last release that lacks optional TLS.
+func (s *server) staysAboveRelease120() bool {
+	node := s.opened.Load()
+	return s.cfg.Bool("auto-finalize-upgrade") || node != nil && node.Machine().Level() > release.Level120
 }
 
 // plainText says why the node's traffic with others is not encrypted although it has a certificate, or returns "".
