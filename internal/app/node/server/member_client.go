@@ -102,7 +102,8 @@ func (m *memberClient) sendAsNode(c *respclient.Conn, locked bool, words []strin
 	}
 	var err error
 	switch {
-	case secretDiffers, errors.Is(unproven, nodeproof.ErrNoChallenge): // It could never admit this node, so it gets no password.
+	case secretDiffers, errors.Is(unproven, nodeproof.ErrNoChallenge):
+		// The server could never admit this node, so it gets no password.
 	case locked, m.cfg.String("masteruser") != "": // An open default user has nothing to gain from a password.
 		err = logIn(c, m.logins())
 	}
