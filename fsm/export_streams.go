@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"io"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/snapfile"
@@ -50,7 +51,26 @@ func (m *machine) HasOwnStreamState(db int, key string) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	it := m.core.At(engine.DBKey{DB: db, Key: key})
-	if it == nil {
+	return it != nil && isStreamWithOwnState(it)
+}
+
+// HasStreamsWithOwnState reports whether HasOwnStreamState holds for any key. It visits every key, but in a snapshot,
+// so writes continue. It also reports true if the node has given that snapshot up, since nothing is proven then.
+func (m *machine) HasStreamsWithOwnState() bool {
+	s := m.Snapshot()
+	return slices.ContainsFunc(s.dbs, func(ks *store.Keyspace) bool { return s.keys.Any(ks, isStreamWithOwnState) }) ||
+		s.keys.Released()
+}
+
+// HasFieldTTLs reports whether a field of any hash has a TTL, for which the format of Redis 7.0 has no place either.
+func (m *machine) HasFieldTTLs() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.ContainsFunc(m.core.DBs, func(ks *store.Keyspace) bool { return ks.Fields.Len() > 0 })
+}
+
+func isStreamWithOwnState(it *store.Item) bool {
+	if it.Kind() != store.KindStream {
 		return false
 	}
 	s, isStream := it.Value().Obj.(*store.Stream)

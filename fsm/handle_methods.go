@@ -236,6 +236,17 @@ func (m *Machine) HasOwnStreamState(db int, key string) bool {
 	return m.hidden.(*machine).HasOwnStreamState(db, key)
 }
 
+// HasStreamsWithOwnState reports whether HasOwnStreamState holds for any key. It visits every key, but in a snapshot,
+// so writes continue. It also reports true if the node has given that snapshot up, since nothing is proven then.
+//
+//go:noinline
+func (m *Machine) HasStreamsWithOwnState() bool { return m.hidden.(*machine).HasStreamsWithOwnState() }
+
+// HasFieldTTLs reports whether a field of any hash has a TTL, for which the format of Redis 7.0 has no place either.
+//
+//go:noinline
+func (m *Machine) HasFieldTTLs() bool { return m.hidden.(*machine).HasFieldTTLs() }
+
 // WriteExtract writes a part of the state as a backup. It is for offline tools: it needs no memory for a copy, because
 // it changes the keys in place, and the machine is of no use afterwards.
 //

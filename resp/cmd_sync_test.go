@@ -259,3 +259,43 @@ func TestReplicaIsToldOfModuleValues(t *testing.T) {
 		}
 	})
 }
+
+// lostOnReplicas has writes that leave something which a Redis replica cannot get, with the setting that accepts that.
+var lostOnReplicas = []struct{ write, setting string }{
+	{"HEXPIRE h 1000 FIELDS 1 f", "repl-lose-field-ttls"},
+	{"HSETEX new EX 1000 FIELDS 1 f v", "repl-lose-field-ttls"},
+	{"XADD s IDMP producer 1 * f v", "repl-lose-stream-state"},
+	{"XCFGSET s IDMP-DURATION 500", "repl-lose-stream-state"},
+	{"XNACK s g FAIL IDS 1 1-1", "repl-lose-stream-state"},
+}
+
+func TestReplicaIsRefusedWhatItWouldLose(t *testing.T) {
+	for _, lost := range lostOnReplicas {
+		t.Run(lost.write, func(t *testing.T) {
+			s := resptest.Start(t)
+			c := s.Dial(t)
+			write := func(line string) {
+				t.Helper()
+				if got := text(t, c, strings.Fields(line)...); strings.HasPrefix(got, "-") {
+					t.Fatalf("%s: %s", line, got)
+				}
+			}
+			for _, line := range []string{"HSET h f v", "XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >"} {
+				write(line)
+			}
+			r := newExternalReplica(t, s)
+			r.sync()
+			write(lost.write)
+			if got := text(t, newExternalReplica(t, s).Conn, "PSYNC", "?", "-1"); !strings.Contains(got, "set "+lost.setting+" to yes") {
+				t.Errorf("PSYNC: %s", got)
+			}
+			for _, option := range [][2]string{{"rdb-only", "1"}, {"redoubt-stream", "exact"}} {
+				unaffected := newExternalReplica(t, s)
+				expect(t, unaffected.Conn, "OK", "REPLCONF", option[0], option[1])
+				unaffected.sync()
+			}
+			expect(t, c, "OK", "CONFIG", "SET", lost.setting, "yes")
+			newExternalReplica(t, s).sync()
+		})
+	}
+}

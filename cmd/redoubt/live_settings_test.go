@@ -64,7 +64,7 @@ var settingsWithoutTrial = map[string]string{
 	"it concerns members, and leaves the data as they are": `cluster-size auto-finalize-upgrade masterauth
 		masterauth-alternate masteruser`,
 	"it concerns only the link to a Redis": `repl-backlog-size repl-backlog-ttl repl-ping-replica-period repl-timeout
-		repl-module-types import-tls`,
+		repl-module-types repl-lose-field-ttls repl-lose-stream-state import-tls`,
 	"it decides who is let in, whatever the data": `protected-mode tls-cert-file tls-key-file
 		tls-key-file-pass tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-ca-cert-file tls-ca-cert-dir
 		tls-auth-clients tls-auth-clients-user tls-protocols tls-ciphers tls-ciphersuites tls-session-caching

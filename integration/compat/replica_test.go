@@ -121,6 +121,9 @@ func excluded(name string) bool {
 func TestRedisReplicas(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	for _, n := range c.Nodes {
+		n.Do("CONFIG", "SET", "repl-lose-field-ttls", "yes", "repl-lose-stream-state", "yes")
+	}
 	leader, follower := c.Leader(), c.Followers()[0]
 	writeRandomly(t, c, 1)
 	a := followNode(t, c, leader, "--repl-diskless-load", "swapdb")

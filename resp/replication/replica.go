@@ -26,6 +26,9 @@ type Source interface {
 	OnPropagateExact(listen func(index uint64, stream []byte))
 	// SetReplicaModules can keep the values of modules out of the stream; see fsm.Machine.SetReplicaModules.
 	SetReplicaModules(takes func() bool)
+	// HasFieldTTLs and HasStreamsWithOwnState look for what neither the file nor the stream can bring to Redis.
+	HasFieldTTLs() bool
+	HasStreamsWithOwnState() bool
 }
 
 // Export is a snapshot of the data at a log index. WriteTo writes it as an RDB file, the same one every time.
@@ -42,6 +45,19 @@ const ModulesSetting = "repl-module-types"
 
 var errModules = errors.New("the data include JSON documents, search indexes or other values of modules, " +
 	"which Redis 7 cannot hold by itself; if this replica can, set " + ModulesSetting + " to yes on its master")
+
+// These settings give up what the format of Redis 7.0 has no place for, as the flags of "redoubt export" do.
+const (
+	loseFieldTTLsSetting   = "repl-lose-field-ttls"
+	loseStreamStateSetting = "repl-lose-stream-state"
+)
+
+var (
+	errFieldTTLs = errors.New("the data include hash fields with TTLs, which would never expire once this replica is " +
+		"a master; to accept that, set " + loseFieldTTLsSetting + " to yes on its master")
+	errStreamState = errors.New("the data include streams with IDMP IDs, settings of XCFGSET or releases of XNACK, which " +
+		"this replica would lack; to accept that, set " + loseStreamStateSetting + " to yes on its master")
+)
 
 // Conn is the connection of a client that has become a replica. Its Write gives up after repl-timeout.
 type Conn interface {
@@ -225,9 +241,8 @@ func (r *replica) fullSync(ctx context.Context) error {
 	if err != nil {
 		return r.refuse(err)
 	}
-	takesModules := r.RDBOnly || r.Exact || r.backlog.cfg.Bool(ModulesSetting)
-	if e.HasModuleValues() && !takesModules {
-		return r.refuse(errModules)
+	if err := r.checkLosses(e); err != nil {
+		return r.refuse(err)
 	}
 	r.backlog.log.Info("starting full sync of an external replica", "replica", r.addr(), "index", e.Index())
 	if !r.legacy {
@@ -263,6 +278,21 @@ func (r *replica) fullSync(ctx context.Context) error {
 		r.setOnline()
 	}
 	return err
+}
+
+// checkLosses fails if the replica would silently lack a part of the data, and no setting allows that. A reader that
+// wants only the file is no replica, and "redoubt export" makes these checks itself.
+func (r *replica) checkLosses(e Export) error {
+	switch source, cfg := r.backlog.source, r.backlog.cfg; {
+	case r.RDBOnly || r.Exact:
+	case !cfg.Bool(ModulesSetting) && e.HasModuleValues():
+		return errModules
+	case !cfg.Bool(loseFieldTTLsSetting) && source.HasFieldTTLs():
+		return errFieldTTLs
+	case !cfg.Bool(loseStreamStateSetting) && source.HasStreamsWithOwnState():
+		return errStreamState
+	}
+	return nil
 }
 
 // refuse replies with NOMASTERLINK, which makes a Redis replica retry.

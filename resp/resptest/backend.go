@@ -357,6 +357,9 @@ func (b *Backend) Export() (replication.Export, error) { return b.machine.Snapsh
 
 func (b *Backend) SetReplicaModules(takes func() bool) { b.machine.SetReplicaModules(takes) }
 
+func (b *Backend) HasFieldTTLs() bool           { return b.machine.HasFieldTTLs() }
+func (b *Backend) HasStreamsWithOwnState() bool { return b.machine.HasStreamsWithOwnState() }
+
 func (b *Backend) OnPropagate(listen func(index uint64, stream []byte)) {
 	b.machine.OnPropagate(listen)
 }

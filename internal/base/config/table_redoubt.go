@@ -52,6 +52,8 @@ var redoubtSettings = []*Setting{
 	enum("raft-profile", "lan", "timeouts for detecting a failed leader", "lan", "wan").needsRestart().clusterWide(),
 	enum("read-consistency", "linearizable", "consistency of reads on the leader", "linearizable", "lease", "stale").compared(),
 	enum("follower-read-consistency", "linearizable", "consistency of reads on a follower; unless it is set, replica-serve-stale-data yes makes it local", "local", "linearizable"),
+	boolean("repl-lose-field-ttls", false, "serve Redis replicas although they lose the TTLs of hash fields; if not, they are refused while any exist"),
+	boolean("repl-lose-stream-state", false, "serve Redis replicas although streams lose their state of IDMP, XCFGSET or XNACK; if not, they are refused while any has some"),
 	integer("snapshot-threshold", defaults.SnapshotThreshold, 1, maxI32, "entries", "number of new log entries that triggers a snapshot").needsRestart(),
 	integer("snapshot-interval", int64(defaults.SnapshotInterval.Seconds()), 1, maxI32, "s", "how often snapshot-threshold is checked").needsRestart(),
 	integer("trailing-logs", defaults.TrailingLogs, 0, maxI32, "entries", "log entries kept after a snapshot for lagging followers").needsRestart(),

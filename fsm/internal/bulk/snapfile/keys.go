@@ -90,6 +90,16 @@ func (k *Keys) Export(w *rdb.Writer, ks *store.Keyspace) {
 	})
 }
 
+// Any reports whether one of the databases has a visible key that matches. After a release it finds none.
+func (k *Keys) Any(ks *store.Keyspace, matches func(*store.Item) bool) (found bool) {
+	all := walk{keys: k, ks: ks, visibleOnly: true}
+	all.each(math.MaxInt, func(it *store.Item) bool {
+		found = found || matches(it)
+		return !found
+	})
+	return found
+}
+
 // KeyReader reads keys with the fields that precede them. The zero value is ready.
 type KeyReader struct {
 	// Level is the lowest cluster level that supports all values so far.
