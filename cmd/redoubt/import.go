@@ -96,7 +96,7 @@ If the cluster has an archive, --cut-over prints the "redoubt diff" that compare
 	cmd.Flags().BoolVar(&o.AllowWritableSource, "allow-writable-source", false, "cut over although a restart or failover would let the source take writes again")
 	cmd.Flags().BoolVar(&o.LeaveSentinels, "leave-sentinels", false, "do not notify the source's Sentinels of the cut-over")
 	cmd.Flags().StringVar(&o.SourceServerName, "source-sni", "", "`name` that the source's certificates must have (default: its host)")
-	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove the imported data")
+	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove all data of the cluster")
 	cmd.MarkFlagsMutuallyExclusive("replace", "merge")
 	cmd.MarkFlagsMutuallyExclusive("remove-all-data", "merge")
 	cmd.MarkFlagsMutuallyExclusive("stop", "cut-over", "check")

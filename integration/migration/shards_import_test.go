@@ -33,9 +33,10 @@ func TestImportFileIntoShards(t *testing.T) {
 }
 
 // startRelay starts an import that keeps running, and waits until it has caught up.
-func startRelay(t *testing.T, source, target string) *testcluster.Process {
+func startRelay(t *testing.T, source, target string, flags ...string) *testcluster.Process {
 	t.Helper()
-	p := testcluster.Execute(t, "the import", filepath.Join(t.TempDir(), "import.log"), testcluster.Binary(t), "import", source, "--addr", target)
+	words := append([]string{testcluster.Binary(t), "import", source, "--addr", target}, flags...)
+	p := testcluster.Execute(t, "the import", filepath.Join(t.TempDir(), "import.log"), words...)
 	testcluster.Await(t, "the import has caught up", func() bool { return strings.Contains(p.Log(), "follows it") || !p.Running() })
 	return p
 }
@@ -95,7 +96,7 @@ func TestRelayFromRedisCluster(t *testing.T) {
 		c.Await(fmt.Sprintf("a and b are %q", want), func() bool { return slices.Equal(c.Do("MGET", "a", "b").Strings(), want) })
 	}
 	testenv.Contains(t, operator.MustRun(t, "import", addrs[0], "--addr", target, "--check"), addrs...)
-	relay := startRelay(t, addrs[0], target)
+	relay := startRelay(t, addrs[0], target, "--remove-all-data")
 	await("1", "1")
 	talk.SendAll(t, masters[1], []string{"FLUSHALL"})
 	talk.SendAll(t, masters[0], []string{"INCR", "b"})
@@ -113,6 +114,36 @@ func TestRelayFromRedisCluster(t *testing.T) {
 	if code, keys := relay.Wait().Code, c.Do("DBSIZE").Int; code != 1 || keys != 0 {
 		t.Errorf("the import has exited with status %d and left %d keys", code, keys)
 	}
+}
+
+// The target of a relay stays writable, so what others write there must survive a FLUSHALL of the source.
+func TestRelayKeepsTheWritesOfOthers(t *testing.T) {
+	t.Parallel()
+	addrs, masters := startRedisCluster(t)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	relay := startRelay(t, addrs[0], c.Leader().RespAddr)
+	load := func(name string) []string {
+		return []string{"FUNCTION", "LOAD", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function() return 1 end)", name)}
+	}
+	awaitLibrary := func(want int) {
+		t.Helper()
+		c.Await("the library is as on the source", func() bool { return len(c.Do("FUNCTION", "LIST", "LIBRARYNAME", "theirs").Elems) == want })
+	}
+	c.Do("SET", "ours", "1")
+	c.Do(load("ours")...)
+	talk.SendAll(t, masters[0], load("theirs"))
+	awaitLibrary(1)
+	talk.SendAll(t, masters[0], []string{"FUNCTION", "DELETE", "theirs"})
+	awaitLibrary(0)
+	talk.SendAll(t, masters[1], []string{"FLUSHALL"})
+	c.Await("the import has ended or started over", func() bool { return !relay.Running() || c.Do("EXISTS", "ours").Int == 0 })
+	if keys, libraries := c.Do("EXISTS", "ours").Int, len(c.Do("FUNCTION", "LIST").Elems); keys != 1 || libraries != 1 {
+		t.Fatalf("%d keys and %d libraries are left", keys, libraries)
+	}
+	if relay.Wait().Code != 1 {
+		t.Error("the import has not failed")
+	}
+	testenv.Contains(t, relay.Log(), "FLUSHALL", "--remove-all-data")
 }
 
 func TestScanRedisClusterIntoShards(t *testing.T) {

@@ -67,10 +67,13 @@ type relay struct {
 	resting map[dbKey]time.Time
 	lag     time.Duration // how long the last round of copying took
 	resyncs int
-	fenced  bool // a cut-over has made the source refuse writes
+	// lostTrack is the reason why the relay last had to start over, or nil.
+	lostTrack error
+	fenced    bool // a cut-over has made the source refuse writes
 	// followed says how far the relay had followed each master before it last lost track.
 	followed       []followedMaster
-	indexes        []string // the names of the search indexes that were last copied
+	indexes        []string          // the names of the search indexes that were last copied
+	libraries      map[string]string // the function libraries that were last copied
 	checkEvictions func() error
 }
 
@@ -167,8 +170,8 @@ func (im *importer) hasDefinitions(ctx context.Context) bool {
 }
 
 // run loads the full syncs, and then follows the source until the relay ends. If it loses track of which keys have
-// changed (a resyncError), it starts over with new full syncs, for at most resyncsMax attempts in all. summary is the
-// text to print at the end.
+// changed (a resyncError), it fails. With --remove-all-data it instead starts over with new full syncs, for at most
+// resyncsMax attempts in all. summary is the text to print at the end.
 func (r *relay) run(ctx context.Context) (summary string, err error) {
 	for {
 		if err = r.fullSync(ctx); err == nil {
@@ -178,6 +181,7 @@ func (r *relay) run(ctx context.Context) (summary string, err error) {
 		if !errors.As(err, new(resyncError)) || r.resyncs == resyncsMax || ctx.Err() != nil {
 			return summary, err
 		}
+		r.lostTrack = err
 		if err := r.retry(ctx, func() error { return r.connect(ctx) }); err != nil {
 			return "", err
 		}

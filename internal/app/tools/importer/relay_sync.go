@@ -44,6 +44,9 @@ func (r *relay) connect(ctx context.Context) error {
 	if err := r.checkSourceKeptData(ctx); err != nil {
 		return err
 	}
+	if r.lostTrack != nil && !r.im.opts.RemoveAllData {
+		return fmt.Errorf("%s; %w", r.lostTrack.Error(), errStartOver)
+	}
 	for _, m := range r.source.Masters {
 		c, err := r.source.conn(ctx, m.Addr)
 		if err == nil {
@@ -76,15 +79,22 @@ func (r *relay) connect(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// fullSync empties the cluster, and loads the full syncs of all masters in parallel.
+// The cluster stays writable during a relay, and nothing tells the writes of others from the relay's own.
+var errStartOver = errors.New("to start over, the import would have to empty the cluster, and so remove whatever others " +
+	"have written to it meanwhile. If nothing there is needed, import again with --remove-all-data")
+
+// fullSync loads the full syncs of all masters in parallel. With --remove-all-data it first empties the cluster.
+// Without that flag the cluster was found empty, so any key that it has by now was written by somebody else.
 //
 // The masters do not take their snapshots at the same instant. Suppose that a key migrates from master A to master B
 // between the two snapshots. If A's snapshot is the earlier one, the key is in both, and otherwise it is in neither.
 // This does no harm: the master with the earlier snapshot reports the key's departure or arrival in its stream. So the
 // relay notes the key as changed, and later copies it from its current master.
 func (r *relay) fullSync(ctx context.Context) (err error) {
-	if err := r.marker.emptyCluster(); err != nil {
-		return err
+	if r.im.opts.RemoveAllData {
+		if err := r.marker.emptyCluster(); err != nil {
+			return err
+		}
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -264,13 +274,27 @@ func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
 	return nil, resyncError(c.Addr + " is a new master or has restarted")
 }
 
-// copyFunctions gives every shard the libraries of all masters.
+// copyFunctions gives every shard the libraries of all masters, and removes those that the source has deleted. It keeps
+// the libraries that others have loaded into the cluster.
 func (r *relay) copyFunctions(ctx context.Context) error {
 	libraries, err := r.source.libraries(ctx)
 	if err != nil {
 		return err
 	}
-	return r.restoreFunctions(libraries, "FLUSH")
+	present, err := r.im.Inspect(ctx, r.im.Addr, "FUNCTION", "LIST", "WITHCODE")
+	if err != nil {
+		return sourceError{fmt.Errorf("list the cluster's libraries: %w", err)} // The round is then tried again.
+	}
+	all := map[string]string{}
+	for _, library := range present.Elems {
+		fields := library.Fields()
+		if _, copied := r.libraries[fields["library_name"]]; !copied {
+			all[fields["library_name"]] = fields["library_code"]
+		}
+	}
+	maps.Copy(all, libraries)
+	r.libraries = libraries
+	return r.restoreFunctions(all, "FLUSH")
 }
 
 // copyIndexes gives the cluster the source's search indexes, and drops those that the source has dropped.
