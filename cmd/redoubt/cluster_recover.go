@@ -48,8 +48,8 @@ of which must then be discarded. With running nodes, --force overrides only two 
 interrupted recovery has chosen a node that no longer answers. The other is that a server at a lost member's
 address refuses the secret, password or certificate, and so might be that member.
 
-The recovery of a stopped node does not use the archive. To get the archive's newer writes, start the node
-first, and recover it while it runs.
+The recovery of a stopped node does not use the archive, so it needs --no-archive if the cluster has one. To
+keep the archive's newer writes, start the node first, and recover it while it runs.
 
 A recovered shard is fenced: it serves no keys until all other shards have told it which slots they own. Run
 this command also on a shard whose directories were put back from a copy, before any of its nodes starts.`,
@@ -114,10 +114,10 @@ func recoverDir(cmd *cobra.Command, a *clusterclient.Admin, dir string, o recove
 		return err
 	}
 	defer s.Close()
-	if o.Archive != "" || o.NoArchive || len(o.Identities) > 0 {
-		return errors.New("--archive, --no-archive and --identity need a node that runs")
+	if o.Archive != "" || len(o.Identities) > 0 {
+		return errors.New("--archive and --identity need a node that runs")
 	}
-	return confirmAndRecover(cmd, s, c, o.Force)
+	return confirmAndRecover(cmd, s, c, o)
 }
 
 func recoverRunning(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Options, c consent) error {
@@ -166,20 +166,27 @@ func runRecovery(ctx context.Context, p *recovery.Plan, o recovery.Options, ui *
 	return nil
 }
 
-func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, force bool) error {
+func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, o recovery.Options) error {
 	ui := newUI(cmd)
 	if wantsJSON(cmd) {
 		ui = terminal.Discard()
 	}
-	if err := cmp.Or(show(cmd, s, func(w io.Writer) error { return printSurvivor(w, s) }), s.Check(force)); err != nil {
+	if err := cmp.Or(show(cmd, s, func(w io.Writer) error { return printSurvivor(w, s) }), s.Check(o.Force)); err != nil {
+		return err
+	}
+	if err := s.CheckArchive(o); err != nil && !c.dryRun {
 		return err
 	}
 	// The answer is the node's id rather than "yes", which is typed out of habit.
 	if given, err := c.given(ui, s.NodeID); !given {
-		ui.Printf("To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes", terminal.ShellQuote(s.Dir))
+		advice := "To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes"
+		if s.Archive != "" {
+			advice = "To rebuild the cluster without the archive's newer writes, run: redoubt cluster recover %s --no-archive --yes"
+		}
+		ui.Printf(advice, terminal.ShellQuote(s.Dir))
 		return err
 	}
-	id, err := s.Recover(cmd.Context(), force)
+	id, err := s.Recover(cmd.Context(), o.Force)
 	if err != nil {
 		return err
 	}
@@ -199,7 +206,11 @@ func printSurvivor(w io.Writer, s *recovery.Survivor) error {
 	if open := s.LastIndex - s.Committed; open > 0 {
 		fmt.Fprintf(t, "open\t%d later entries, which may or may not have been acknowledged; the new cluster will have them\n", open)
 	}
-	fmt.Fprintln(t, "archive\tnone is used; to add an archive's newer writes, start this node and recover it while it runs")
+	used := "none is used"
+	if s.Archive != "" {
+		used = s.Archive + " is not used"
+	}
+	terminal.PrintText(t, "archive\t%s; to add an archive's newer writes, start this node and recover it while it runs\n", used)
 	fmt.Fprintf(t, "lost\tany writes that other nodes acknowledged after entry %d\n\n", s.LastIndex)
 	if err := t.Flush(); err != nil {
 		return err

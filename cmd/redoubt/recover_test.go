@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -148,4 +150,20 @@ func TestRecoverRunningNodes(t *testing.T) {
 	}
 	testenv.Contains(t, all, "n1 leads the cluster "+st.ClusterID)
 	n1.awaitReply("v", "GET", "k")
+}
+
+func TestRecoverOfAStoppedNodeMindsTheArchive(t *testing.T) {
+	t.Parallel()
+	url := "file://" + t.TempDir()
+	n1 := newNode(t, "n1").start(t, "--bootstrap", "--archive-url", url)
+	n1.awaitReply("OK", "SET", "k", "v")
+	testenv.Eventually(t, "the node has announced its archive", func() bool {
+		files, _ := filepath.Glob(filepath.Join(n1.dir, "*", "*.wal")) // The pattern is well formed.
+		return slices.ContainsFunc(files, func(file string) bool { return strings.Contains(testenv.ReadText(t, file), url) })
+	})
+	n1.stop()
+	recoverNow := []string{"cluster", "recover", n1.dir, "--yes", "--force"}
+	runFails(t, recoverNow, url, "start this node", "--no-archive")
+	testenv.Contains(t, runCluster(t, "recover", n1.dir, "--dry-run", "--force"), url+" is not used", "--no-archive --yes")
+	testenv.Contains(t, runCluster(t, append(recoverNow[1:], "--no-archive")...), "a cluster of its own now")
 }

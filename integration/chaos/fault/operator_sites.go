@@ -51,7 +51,7 @@ func recoverFromOne(ctx context.Context, f *Fault) (string, error) {
 // recoverStopped recovers the cluster from a stopped node, starts that, and waits until it leads.
 func (c *Cluster) recoverStopped(ctx context.Context, survivor *Node) error {
 	c.recovered = true
-	if err := survivor.command(ctx, "cluster", "recover", survivor.dir, "--yes"); err != nil {
+	if err := survivor.command(ctx, "cluster", "recover", survivor.dir, "--yes", "--no-archive"); err != nil {
 		return finding(err)
 	}
 	if err := survivor.Launch(); err != nil {

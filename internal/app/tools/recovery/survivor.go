@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -16,12 +17,14 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient/agreement"
 	"github.com/redoubtdb/redoubt/internal/base/contract/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirpin"
 	"github.com/redoubtdb/redoubt/internal/base/process/tick"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 )
 
 // Survivor describes a cluster according to the data directory of one stopped node.
@@ -41,9 +44,11 @@ type Survivor struct {
 	// LastStamp is the leader's time in the newest entry, in milliseconds since 1970.
 	LastStamp int64 `json:"last_time_ms"`
 	// Committed is the last index known to be committed. Later entries may or may not have been.
-	Committed   uint64       `json:"committed_index"`
-	Members     []lostMember `json:"members"`
-	Problems    []string     `json:"problems"`
+	Committed uint64       `json:"committed_index"`
+	Members   []lostMember `json:"members"`
+	Problems  []string     `json:"problems"`
+	// Archive is the URL of an archive that a member has announced, or empty.
+	Archive     string       `json:"archive,omitempty"`
 	self        *raft.Server // this node in the configuration, or nil if it is not a member
 	interrupted bool         // an earlier recovery did not finish
 	oldCopy     string       // see cluster.NodeStatus
@@ -89,6 +94,19 @@ func (s *Survivor) Check(force bool) error {
 	return nil
 }
 
+// CheckArchive refuses to do without the writes that only the cluster's archive has, unless the options give them up.
+func (s *Survivor) CheckArchive(o Options) error {
+	if s.Archive == "" || o.NoArchive {
+		return nil
+	}
+	way := `start this node, and run "redoubt cluster recover" with its --addr`
+	if s.Shard != "" { // Unfenced, an old copy would serve slots that it has given away since.
+		way += ", unless this directory is an old copy, which must not start before its recovery"
+	}
+	return fmt.Errorf("refused: the archive at %s may have newer writes, which the recovery of a stopped node does not read. "+
+		"To keep them, %s. A restore of the archive keeps them too. --no-archive does without them", terminal.Sanitize(s.Archive), way)
+}
+
 func (s *Survivor) read(v *storage.View) error {
 	id, err := v.Identity()
 	if err != nil {
@@ -128,22 +146,54 @@ func (s *Survivor) read(v *storage.View) error {
 		return err
 	}
 	var members raft.Configuration
+	archives := map[string]string{}
 	for _, f := range snaps {
 		if f.Err == nil {
+			if err := readArchives(f.Path, archives); err != nil {
+				return fmt.Errorf("read %s: %w", f.Path, err)
+			}
 			members = f.Meta.Configuration
 			s.SnapshotIndex, s.SnapshotTerm = f.Meta.Index, f.Meta.Term
 			break
 		}
 	}
 	s.LastIndex, s.LastTerm = s.SnapshotIndex, s.SnapshotTerm
-	clients, err := s.readLog(v, &members)
+	clients, err := s.readLog(v, &members, archives)
 	s.Committed = min(max(v.Committed(), s.SnapshotIndex), s.LastIndex)
 	s.setMembers(members, clients)
+	for _, m := range s.Members {
+		s.Archive = cmp.Or(s.Archive, archives[m.ID])
+	}
 	return err
 }
 
-// readLog finds the last entry, the latest configuration and where the members serve clients.
-func (s *Survivor) readLog(v *storage.View, members *raft.Configuration) (clients map[string]string, err error) {
+// readArchives notes the archive of each member in a snapshot. The members' records are in its first field.
+func readArchives(snapshot string, archives map[string]string) error {
+	f, err := os.Open(snapshot)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in, err := rdb.NewReader(f)
+	if err != nil {
+		return err
+	}
+	first, err := in.Next()
+	if err != nil {
+		return err
+	}
+	var state struct {
+		Members []fsm.Member `json:"members"`
+	}
+	err = json.Unmarshal(first.Value, &state)
+	for _, m := range state.Members {
+		archives[m.ID] = m.Archive.URL
+	}
+	return err
+}
+
+// readLog finds the last entry, the latest configuration, where the members serve clients, and their archives.
+func (s *Survivor) readLog(v *storage.View, members *raft.Configuration, archives map[string]string) (clients map[string]string, err error) {
 	clients = make(map[string]string)
 	err = v.Log(0, func(e storage.LogEntry) bool {
 		if e.Index > s.LastIndex {
@@ -163,7 +213,7 @@ func (s *Survivor) readLog(v *storage.View, members *raft.Configuration) (client
 			}
 			var m fsm.Member
 			if h.Kind == fsm.EntryMember && json.Unmarshal(body, &m) == nil {
-				clients[m.ID] = m.RespAddr
+				clients[m.ID], archives[m.ID] = m.RespAddr, m.Archive.URL
 			}
 		}
 		return true

@@ -5,13 +5,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/base/files/dirfd"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -49,5 +53,20 @@ func TestVolumeThatArrivesAfterThePlanIsNotRecovered(t *testing.T) {
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Errorf("the other directory has %v: %v", entries, err)
+	}
+}
+
+// Once the log is compacted, only the snapshot has the members' records.
+func TestArchiveIsFoundInASnapshot(t *testing.T) {
+	n := archivetest.NewNode("old")
+	n.Append(fsm.EntryLevel, fsm.AppendLevel(nil, release.LevelArchiveSettings))
+	n.AppendJSON(fsm.EntryMember, fsm.Member{ID: "n2", Archive: fsm.MemberArchive{URL: "file:///archive"}})
+	var snapshot strings.Builder
+	_, err := n.Machine.Snapshot().WriteTo(&snapshot)
+	testenv.Must(t, err)
+	archives := map[string]string{}
+	testenv.Must(t, readArchives(testenv.WriteFile(t, filepath.Join(t.TempDir(), "state"), snapshot.String()), archives))
+	if archives["n2"] != "file:///archive" {
+		t.Errorf("%v", archives)
 	}
 }
