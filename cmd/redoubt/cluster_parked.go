@@ -40,11 +40,11 @@ func voidEntryCommand(a *clusterclient.Admin) *cobra.Command {
 status" shows its index. The entry's writes were never acknowledged; all others are kept.
 
 Every member, voting or not, must prove that no client saw the entry. The command is refused if any node has
-finished it. A member that is lost or has no proof can be named in --retire, which removes it from the cluster.
-If that node did acknowledge the entry, those writes are lost.
+finished it. A member that is lost or has no proof can be named in --retire-and-risk-writes, which removes it
+from the cluster. If that node did acknowledge the entry, those writes are lost.
 
 Nothing changes unless you confirm in a terminal or pass --yes. The command is safe to interrupt and repeat.`,
-		Example: "  redoubt cluster void-entry 8412\n  redoubt cluster void-entry 8412 --retire n3 --yes",
+		Example: "  redoubt cluster void-entry 8412\n  redoubt cluster void-entry 8412 --retire-and-risk-writes n3 --yes",
 		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
@@ -63,7 +63,7 @@ Nothing changes unless you confirm in a terminal or pass --yes. The command is s
 			return report(cmd, cluster.OpVoidEntry, "", "entry %d is void; the nodes go on with the next one", index)
 		},
 	}
-	cmd.Flags().StringSliceVar(&retire, "retire", nil, "`ids` of members to remove if they give no proof")
+	cmd.Flags().StringSliceVar(&retire, "retire-and-risk-writes", nil, "`ids` of members to remove if they give no proof")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }

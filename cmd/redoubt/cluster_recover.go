@@ -43,8 +43,8 @@ that lose more than their latest writes, and is then refused without --lose-slot
 
 If the node of DIR is stopped, it becomes a single-node cluster, which the others join with "redoubt server
 --rejoin". That is refused if the cluster still has a majority, a reachable member has more data, or the
-cluster was already recovered elsewhere. --force overrides this, at the risk of two clusters taking writes, one
-of which must then be discarded. With running nodes, --force overrides only two refusals. One is that an
+cluster was already recovered elsewhere. --risk-two-clusters overrides this. If two clusters then take writes,
+one of them must be discarded. With running nodes, that flag overrides only two refusals. One is that an
 interrupted recovery has chosen a node that no longer answers. The other is that a server at a lost member's
 address refuses the secret, password or certificate, and so might be that member.
 
@@ -83,7 +83,7 @@ this command also on a shard whose directories were put back from a copy, before
 	f := cmd.Flags()
 	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan and change nothing")
-	f.BoolVar(&o.Force, "force", false, "override the safety checks, at the risk of creating two clusters")
+	f.BoolVar(&o.Force, "risk-two-clusters", false, "override the safety checks, although two clusters may then take writes")
 	f.StringVar(&o.Zone, "zone", "", "recover from the running nodes of this `zone`")
 	f.StringVar(&o.Archive, "archive", "", "`URL` of the archive (default: the nodes' archive-url)")
 	f.StringArrayVar(&o.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")

@@ -188,7 +188,6 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
 	cmd.Flags().BoolVar(&o.LoseFeedRecords, "lose-feed-records", false, "do not wait for the consumer groups of the shard's change feeds")
-	cmd.Flags().BoolVar(&o.LoseFeedRecords, "force", false, "the same as --lose-feed-records")
 	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
 }
 

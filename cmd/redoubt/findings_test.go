@@ -71,8 +71,8 @@ func TestMemberThatRefusesIsAlive(t *testing.T) {
 	n1.start(t, "--bootstrap")
 	awaitRecoverable(t, n3)
 	n2.start(t, "--bootstrap", "--requirepass", "theirs")
-	runFails(t, recoverNow, n2.resp, "--force")
-	runCluster(t, "recover", "--addr", n3.resp, "--yes", "--force")
+	runFails(t, recoverNow, n2.resp, "--risk-two-clusters")
+	runCluster(t, "recover", "--addr", n3.resp, "--yes", "--risk-two-clusters")
 	n3.awaitReply("v", "GET", "k")
 }
 

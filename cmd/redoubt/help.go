@@ -258,6 +258,9 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		return fmt.Errorf("unknown flag: -%s; see %s --help", unknown.GetSpecifiedName(), cmd.CommandPath())
 	}
+	if now, renamed := renamedFlags[cmd.Name()+" --"+unknown.GetSpecifiedName()]; renamed {
+		return fmt.Errorf("%w; its name is now %s", err, now)
+	}
 	if server, _, _ := cmd.Find([]string{"server"}); !cmd.HasParent() && server.Flag(unknown.GetSpecifiedName()) != nil {
 		return fmt.Errorf(`%w; a node is started with "redoubt server" and its flags`, err)
 	}
@@ -266,6 +269,14 @@ func flagError(cmd *cobra.Command, err error) error {
 		flags.AddCommand(&cobra.Command{Use: f.Name, Hidden: f.Hidden, Run: func(*cobra.Command, []string) {}})
 	})
 	return fmt.Errorf("%w%s", err, didYouMean(flags, "--", unknown.GetSpecifiedName()))
+}
+
+// renamedFlags has the present names of the last release's flags. The old ones did not say what they give up, so they
+// are no aliases.
+var renamedFlags = map[string]string{
+	"recover --force":      "--risk-two-clusters",
+	"void-entry --retire":  "--retire-and-risk-writes",
+	"remove-shard --force": "--lose-feed-records",
 }
 
 func didYouMean(among *cobra.Command, prefix, word string) string {

@@ -162,8 +162,20 @@ func TestRecoverOfAStoppedNodeMindsTheArchive(t *testing.T) {
 		return slices.ContainsFunc(files, func(file string) bool { return strings.Contains(testenv.ReadText(t, file), url) })
 	})
 	n1.stop()
-	recoverNow := []string{"cluster", "recover", n1.dir, "--yes", "--force"}
+	recoverNow := []string{"cluster", "recover", n1.dir, "--yes", "--risk-two-clusters"}
 	runFails(t, recoverNow, url, "start this node", "--no-archive")
-	testenv.Contains(t, runCluster(t, "recover", n1.dir, "--dry-run", "--force"), url+" is not used", "--no-archive --yes")
+	testenv.Contains(t, runCluster(t, "recover", n1.dir, "--dry-run", "--risk-two-clusters"), url+" is not used", "--no-archive --yes")
 	testenv.Contains(t, runCluster(t, append(recoverNow[1:], "--no-archive")...), "a cluster of its own now")
+}
+
+func TestFormerFlagsNameTheirSuccessors(t *testing.T) {
+	t.Parallel()
+	for line, now := range map[string]string{
+		"recover DIR --force": "--risk-two-clusters", "void-entry 1 --retire n3": "--retire-and-risk-writes",
+		"remove-shard 3fa2 --force": "--lose-feed-records",
+	} {
+		if _, errs, code := run(t, strings.Fields("cluster "+line)...); code == 0 || !strings.Contains(errs, "its name is now "+now) {
+			t.Errorf("%s: exit status %d, %s", line, code, errs)
+		}
+	}
 }

@@ -129,7 +129,7 @@ func TestShardCommandsWithFeeds(t *testing.T) {
 	second.expect("OK", "FEED", "CREATE", "halfway")
 	_, refusal, _ = run(t, line("cluster remove-shard "+first.resp+" --patience 2s")...)
 	testenv.Contains(t, refusal, `group "g" has not acknowledged 1 record`, "--lose-feed-records")
-	testenv.Contains(t, runCluster(t, line("remove-shard "+first.resp+" --force")...), "Removed shard")
+	testenv.Contains(t, runCluster(t, line("remove-shard "+first.resp+" --lose-feed-records")...), "Removed shard")
 	testenv.Contains(t, runCluster(t, "unshard", "--yes", "--addr", second.resp), "plain names back")
 	second.expect("OK", "XGROUP", "CREATE", "__feed__:f", "g", "$")
 }

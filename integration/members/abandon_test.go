@@ -89,7 +89,7 @@ func TestMajorityGivesWayOnlyOnCommand(t *testing.T) {
 	old := testnode.MustStatus(t, recovered).ClusterID
 	recovered.Kill9()
 	c.Do("SET", "later", "1")
-	out, err := exec.Command(testcluster.Binary(t), "cluster", "recover", recovered.Dir, "--yes", "--force").CombinedOutput()
+	out, err := exec.Command(testcluster.Binary(t), "cluster", "recover", recovered.Dir, "--yes", "--risk-two-clusters").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -40,7 +40,7 @@ func TestClonedNode(t *testing.T) {
 	// When nothing else is left, the clone is better than no data.
 	c.KillAll()
 	operator.MustFail(t, "it is a clone", "cluster", "recover", clone.Dir, "--yes")
-	operator.MustRun(t, "cluster", "recover", clone.Dir, "--yes", "--force")
+	operator.MustRun(t, "cluster", "recover", clone.Dir, "--yes", "--risk-two-clusters")
 	clone.Restart()
 	c.Await("the recovered clone serves its data", func() bool {
 		v, err := clone.Try("GET", "key")

@@ -111,7 +111,7 @@ func TestPoisonIsMadeVoidWithoutALostNode(t *testing.T) {
 	t.Parallel()
 	c := poison(t, testcluster.Start(t, poisonOptions), greedySort)
 	c.Nodes[2].Kill9()
-	testenv.Contains(t, c.cluster("void-entry", c.index, "--yes", "--retire", "n3"), "is void")
+	testenv.Contains(t, c.cluster("void-entry", c.index, "--yes", "--retire-and-risk-writes", "n3"), "is void")
 	c.AwaitVoters(2)
 	c.wantLengths(3000, 0)
 }

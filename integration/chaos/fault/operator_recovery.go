@@ -62,7 +62,7 @@ func recoverByMistake(ctx context.Context, f *Fault) (string, error) {
 	if err != nil {
 		return what, err
 	}
-	if err := twin.command(ctx, "cluster", "recover", twin.dir, "--yes", "--no-archive", "--force"); err != nil {
+	if err := twin.command(ctx, "cluster", "recover", twin.dir, "--yes", "--no-archive", "--risk-two-clusters"); err != nil {
 		return what, finding(err)
 	}
 	// In the cluster's archive the copy would begin a newer timeline, which the final check would take for the cluster's.

@@ -121,7 +121,7 @@ func (w *world) recoverBeside(survivor *machine) error {
 	if err == nil {
 		err = w.runPlan(p, o)
 		if o.Force = w.isChosenNodeLost(survivor.shard, err); o.Force {
-			w.notef("recover at %s needs --force: %v", survivor, err)
+			w.notef("recover at %s needs --risk-two-clusters: %v", survivor, err)
 			err = w.runPlan(p, o)
 		}
 	}
@@ -159,7 +159,7 @@ func (w *world) recoverStopped(s *shard) {
 		w.start(stopped...)
 		return
 	}
-	// Every other node that has data stays off, which is when the manual allows --force.
+	// Every other node that has data stays off, which is when the manual allows --risk-two-clusters.
 	if !w.recoverDirectory(survivor, false) && !w.recoverDirectory(survivor, true) {
 		w.violatef("no recovery: recover refuses the newest directory, that of %s", survivor)
 	}

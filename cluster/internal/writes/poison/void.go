@@ -84,6 +84,6 @@ func survey(
 	case len(proven) == 0:
 		return nil, nil, fmt.Errorf("no node can prove that no client saw entry %d", index)
 	}
-	return nil, nil, fmt.Errorf("%s; --retire %s gives up such a node, and the entry even if that node acknowledged it",
+	return nil, nil, fmt.Errorf("%s; --retire-and-risk-writes %s gives up such a node, and the entry even if that node acknowledged it",
 		strings.Join(problems, "; "), strings.Join(missing, ","))
 }

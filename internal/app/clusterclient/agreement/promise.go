@@ -154,7 +154,7 @@ func (c *Conflict) Error() string {
 		return "the cluster was recovered already, as " + c.Recovered
 	case c.Survivor != "":
 		return fmt.Sprintf("another recovery has chosen node %s, which does not answer and may have taken over: "+
-			"start that node, or add --force if it is lost too and stays off", c.Survivor)
+			"start that node, or add --risk-two-clusters if it is lost too and stays off", c.Survivor)
 	}
 	return "another recovery has begun"
 }

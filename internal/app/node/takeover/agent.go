@@ -168,7 +168,7 @@ func (a *Agent) runLocked(op string, t agreement.Takeover, args []string) (*Orde
 	return nil, nil
 }
 
-// olderRivalTime is how long one older command is refused for the sake of another. It has no --force to insist with.
+// olderRivalTime is how long one older command is refused for the sake of another. It has no flag to insist with.
 const olderRivalTime = 30 * time.Second
 
 // checkOlderLocked refuses a recovery that misses a node which an older command may have made take over. Such a command

@@ -195,7 +195,7 @@ func (v views) ask(ctx context.Context, a *clusterclient.Admin, addrs []string) 
 }
 
 // forceHint ends a refusal that a stranger at a lost member's address could cause too.
-const forceHint = "if you know that the member is lost and something else has its address, add --force"
+const forceHint = "if you know that the member is lost and something else has its address, add --risk-two-clusters"
 
 // checkRefusals returns the first of the refusals that stands in the way of a recovery.
 func (o Options) checkRefusals(refusals []error) error {
