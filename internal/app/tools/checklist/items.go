@@ -35,7 +35,7 @@ var items = []item{
 	{"settings", "the nodes agree in the settings that must be the same, and would start again with them", eachShard(checkSettings)},
 	{"bootstrap", "no node would begin an empty cluster if it lost its data", eachNode(toldSettings, checkBootstrap)},
 	{"durability", "every node syncs a write to a disk before it counts", eachNode(answered, checkDurability)},
-	{"consistency", "the leader's reads are current, and the nodes compare their data", eachNode(toldSettings, checkConsistency)},
+	{"consistency", "reads are current, and the nodes compare their data", eachNode(toldSettings, checkConsistency)},
 	{"memory", "the data have a limit and are below 90 % of it", eachNode(toldInfo, checkMemory)},
 	{"eviction", "no key is evicted, except those named as a cache", eachNode(toldInfo, checkEviction)},
 	{"disk", "each disk keeps up, and has room for twice the data", eachNode(toldInfo, checkDisk)},
@@ -255,8 +255,17 @@ func checkDurability(n *node, f *findings) {
 }
 
 func checkConsistency(n *node, f *findings) {
-	if n.settings["read-consistency"] == "stale" {
+	switch n.settings["read-consistency"] {
+	case "stale":
 		f.add(Warning, "with read-consistency stale, a deposed leader serves old values")
+	case "lease":
+		f.add(Warning, "with read-consistency lease, a deposed leader serves old values if its clock has stood still or run slow")
+	}
+	if n.settings["follower-read-consistency"] == "local" {
+		f.add(Warning, "with follower-read-consistency local, a follower serves values that acknowledged writes have replaced")
+	}
+	if n.settings["replica-serve-stale-data"] == "yes" {
+		f.add(Warning, "with replica-serve-stale-data yes, local reads go on without a leader, however old the data are")
 	}
 	if n.settings["compare-interval"] == "0" {
 		f.add(Warning, "with compare-interval 0, nobody notices if the nodes' data differ")

@@ -144,6 +144,7 @@ func (n *node) ask(ctx context.Context, a *clusterclient.Admin, st *cluster.Clus
 var ownSettings = []string{
 	"port", "tls-auth-clients", "node-allow-insecure", "http-port", "http-bind", "http-tls", "enable-debug-command",
 	"standalone-port", "http-api-port", "read-consistency", "compare-interval", "bootstrap", "bootstrap-force",
+	"follower-read-consistency", "replica-serve-stale-data",
 }
 
 // sharedSettings returns the settings that must be the same on all nodes of a shard, without the secret ones.
