@@ -230,7 +230,7 @@ func (l *loader) line(file string, number int, line []byte, depth int) error {
 	s := table[r.index]
 	l.file = file
 	err = l.assign(r, args)
-	if err != nil && s.NoEffect == "" {
+	if err != nil && (s.NoEffect == "" || s.fixed) {
 		if l.review != nil {
 			l.reviewValue(fmt.Sprintf("%s:%d", file, number), s, err)
 			return nil

@@ -122,7 +122,7 @@ func TestRespAddrStandsForBindAndPort(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	c := New()
-	warnings, err := c.ParseReader("f", strings.NewReader("port 1\nrdbcompression no\nslave-read-only yes\ndaemonize yes\nlocale-collate de_DE\nof-redis-99 a b\n"))
+	warnings, err := c.ParseReader("f", strings.NewReader("port 1\nrdbcompression no\nslave-read-only yes\ndaemonize yes\nlocale-collate C\nof-redis-99 a b\n"))
 	testenv.Must(t, err)
 	var got []string
 	for _, w := range warnings {

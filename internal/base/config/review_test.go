@@ -22,6 +22,7 @@ func TestReview(t *testing.T) {
 		{"timeout 9", "", "0 0 0 0", ""}, // The flag overrides it.
 		{"hash-seed 1", "", "0 0 0 0", ""},
 		{"maxmemory 2 gb", "", "1 0 0 0", ":3: 'maxmemory' takes one value"},
+		{"ts-retention-policy 5", "", "1 0 0 0", "'ts-retention-policy' takes '0'"},
 		{"maxmemory hunter2", "", "1 0 0 0", "takes a size"},
 		{"requirepass=hunter2", "", "1 0 0 0", "did you mean requirepass"},
 		{`requirepass "hunter2`, "", "1 0 0 0", ":3: "},

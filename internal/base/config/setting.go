@@ -69,6 +69,7 @@ type Setting struct {
 	synonyms   map[string]string                               // Enum values of other versions
 	unquotable bool                                            // a rejected value may hold a secret
 	compare    bool                                            // the leader's value acts on all clients; see Shared
+	fixed      bool                                            // see fixedAt
 	oneStart   bool                                            // Rewrite never adds it to the file
 	bare       bool                                            // the flag alone means yes
 	accumulate bool                                            // repeated lines add up

@@ -38,9 +38,10 @@ var redis8Settings = append([]*Setting{
 	integer("stream-idmp-maxsize", 100, 1, 10000, "", "idempotent IDs remembered per producer").fixedAt(whyIDMP, "100"),
 }, seriesSettings()...)
 
-// fixedAt marks a setting without effect that CONFIG SET accepts only with values that describe what happens anyway.
+// fixedAt marks a setting without effect that takes only the values which describe what happens anyway.
 func (s *Setting) fixedAt(why string, values ...string) *Setting {
 	expects := "'" + strings.Join(values, "' or '") + "'"
+	s.fixed = true
 	return s.noEffect(why).checked(expects, func(v *value) error {
 		if slices.Contains(values, v.text) {
 			return nil
