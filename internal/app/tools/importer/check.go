@@ -72,6 +72,8 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 		}
 	} else if relayed {
 		im.noteDumpLosses(c)
+	} else if c.mayDifferInSeries() && !s.refusesReplicas(ctx) {
+		im.noteUncheckedSeries()
 	}
 	if err := cmp.Or(im.checkSourceSeries(ctx, source), im.checkUnsupported()); err != nil {
 		problems = append(problems, err.Error())

@@ -64,19 +64,21 @@ func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string,
 	return commands, nil
 }
 
-// noteHiddenAliases records a loss if the clients of a scanned source have made aliases that it cannot list. Call it
-// after readIndexes. The counts of commands begin at the server's start, so older aliases cannot be known.
+// noteHiddenAliases records a loss if a scanned source has indexes and cannot list their aliases. Call it after
+// readIndexes. The counts of commands cannot rule aliases out, because those outlast a restart or failover.
 func (im *importer) noteHiddenAliases(ctx context.Context, source *sourceMasters) error {
 	if !source.hidesAliases {
 		return nil
 	}
-	all, err := source.readActivity(ctx)
-	for addr, a := range all {
-		if a.calls["ft.aliasadd"] != "" || a.calls["ft.aliasupdate"] != "" {
-			im.noteLoss("the aliases of search indexes are not copied, because %s does not answer FT.ALIASLIST", addr)
-		}
+	c, err := source.conn(ctx, source.Masters[0].Addr)
+	if err != nil {
+		return err
 	}
-	return err
+	v, err := c.Ask("COMMAND", "INFO", "FT.ALIASADD")
+	if hasNoAliases := err == nil && len(v.Elems) == 1 && v.Elems[0].IsNull(); !hasNoAliases {
+		im.noteLoss("any aliases of search indexes are not copied, because %s does not answer FT.ALIASLIST", c.Addr)
+	}
+	return nil
 }
 
 // synonymCommands turns a reply of FT.SYNDUMP into one FT.SYNUPDATE for each group of synonyms. The reply is arranged

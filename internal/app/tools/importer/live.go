@@ -240,6 +240,9 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	}
 	if c, err := s.dial(ctx, s.addr()); err == nil { // Otherwise the leader may still reach the source.
 		im.noteProtectedKeys(ctx, c)
+		if c.mayDifferInSeries() && !s.refusesReplicas(ctx) { // A copy by SCAN runs no commands again.
+			im.noteUncheckedSeries()
+		}
 		_ = c.Close()
 	}
 	addr, err := im.LeaderAddr(ctx)

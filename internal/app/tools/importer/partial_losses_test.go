@@ -66,8 +66,8 @@ func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), t
 func TestAliasesOfAServerThatCannotListThem(t *testing.T) {
 	s, err := parseSource(resptest.Fake(t, func(words []string) string {
 		switch line := strings.Join(words, " "); {
-		case line == "INFO commandstats":
-			return bulk("cmdstat_FT.ALIASADD:calls=2,usec=1\r\n")
+		case line == "INFO commandstats": // The aliases are older than these counts.
+			return bulk("cmdstat_get:calls=2,usec=1\r\n")
 		case words[0] == "INFO":
 			return bulk("redis_version:8.0.0\r\nrole:master\r\n")
 		case line == "FT._LIST":
@@ -92,6 +92,23 @@ func TestAliasesOfAServerThatCannotListThem(t *testing.T) {
 	}
 	testenv.Must(t, im.noteHiddenAliases(t.Context(), source))
 	testenv.Contains(t, fmt.Sprint(im.refuseLosses()), "aliases", "--skip-unsupported")
+}
+
+func TestHiddenSettingsOfSeriesAreALossIfSeriesAreUsed(t *testing.T) {
+	for command, lost := range map[string]bool{"get": false, "TS.ADD": true} {
+		s, err := parseSource(resptest.Fake(t, func(words []string) string {
+			if words[0] == "INFO" {
+				return bulk("redis_version:8.0.0\r\nrole:master\r\nmodule:name=timeseries\r\ncmdstat_" + command + ":calls=1\r\n")
+			}
+			return "-NOPERM no\r\n"
+		}))
+		testenv.Must(t, err)
+		im := triedImporter()
+		testenv.Must(t, im.recheckSeries(t.Context(), s))
+		if err := im.refuseLosses(); (err != nil) != lost {
+			t.Errorf("after %s: %v", command, err)
+		}
+	}
 }
 
 func TestFenceIsSavedBeforeTheClusterTakesOver(t *testing.T) {

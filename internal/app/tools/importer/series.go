@@ -67,6 +67,8 @@ func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters
 	return im.checkUnsupported()
 }
 
+// checkSeriesSettings only warns of settings that cannot be read, because a series that is copied whole keeps its own
+// options and rules. A live import also needs noteUncheckedSeries.
 func (im *importer) checkSeriesSettings(c *sourceConn) error {
 	err := seriesinfo.CheckSource(c.words)
 	if errors.Is(err, seriesinfo.ErrUnchecked) {
@@ -74,6 +76,21 @@ func (im *importer) checkSeriesSettings(c *sourceConn) error {
 		return nil
 	}
 	return err
+}
+
+// mayDifferInSeries reports whether the source hides its settings for time series although its clients use series, or
+// may do so. A live import runs their commands again, and these create series with the cluster's defaults.
+func (c *sourceConn) mayDifferInSeries() bool {
+	if !seriesinfo.HasModule(c.words) || !errors.Is(seriesinfo.CheckSource(c.words), seriesinfo.ErrUnchecked) {
+		return false
+	}
+	stats := strings.ToLower(strings.Join(c.words("INFO", "commandstats"), ""))
+	return stats == "" || strings.Contains(stats, "cmdstat_ts.")
+}
+
+// noteUncheckedSeries records the loss of which mayDifferInSeries has told.
+func (im *importer) noteUncheckedSeries() {
+	im.recordLoss(seriesinfo.ErrUnchecked.Error() + ", so let the source's user run those commands")
 }
 
 const guessedTimes = "the source's clients use TS.INCRBY or TS.DECRBY: a sample whose time the source does not pass on gets " +
@@ -92,7 +109,10 @@ func (im *importer) noteIncrements(c *sourceConn) {
 // them when the import began, but it may have lacked the right to read them, and they may have changed since.
 func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 	c, err := s.dial(ctx, s.addr())
-	if err != nil {
+	if err != nil && im.opts.CutOver {
+		return err
+	}
+	if err != nil { // Nothing is final before the cut-over, which checks again.
 		im.ui.Warnf("the source's role, size and ts-* settings could not be checked from here: %s", err.Error())
 		return nil
 	}
@@ -101,6 +121,9 @@ func (im *importer) recheckSeries(ctx context.Context, s *liveSource) error {
 		return nil
 	}
 	im.noteIncrements(c)
+	if c.mayDifferInSeries() {
+		im.noteUncheckedSeries()
+	}
 	if err := im.checkSeriesSettings(c); err != nil {
 		return fmt.Errorf("%w; then abort this import (redoubt import --stop) and start it again", err)
 	}
