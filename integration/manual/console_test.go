@@ -84,6 +84,12 @@ func TestConsole(t *testing.T) {
 
 	downloads := t.TempDir()
 	p.SaveDownloads(downloads)
+	// A backup that no leader has confirmed gets a second question. It is declined, so only the next one is saved.
+	p.Eval(`window.realCall = call; call = (path, body) => path === "api/backup" ? { unconfirmed: "no leader" } : realCall(path, body)`)
+	p.Eval(`document.querySelector("[data-do=backup]").click(); document.getElementById("ask-yes").click()`)
+	p.Await("it asks about the recent writes", `$("ask").open && $("ask-text").textContent.includes("may lack acknowledged writes")`)
+	p.Eval(`call = realCall; document.getElementById("ask").close()`)
+	p.Await("the button is free again", `!document.querySelector("[data-do=backup]").disabled`)
 	p.Eval(`document.querySelector("[data-do=backup]").click()`)
 	p.Await("it asks before it downloads", `document.getElementById("ask").open`)
 	p.Eval(`document.getElementById("ask-yes").click()`)

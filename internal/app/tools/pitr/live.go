@@ -19,6 +19,8 @@ const uploadWait = 2 * time.Second
 
 // live is what the cluster that is restored into adds to the archive's own account. The zero value says nothing.
 type live struct {
+	// isRestored is set if the extract is to be written into this cluster.
+	isRestored bool
 	// shards has the ids under which its Raft clusters are archived.
 	shards []string
 	// keyspace describes its keys, and is empty if it has none.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/app/tools/safeguard"
 	"github.com/redoubtdb/redoubt/internal/base/contract/clientuse"
 	"github.com/redoubtdb/redoubt/internal/base/files/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
@@ -123,5 +124,11 @@ func TestEndOfASourceIsNotThePresent(t *testing.T) {
 		s.temp, s.MarksDoubt = t.TempDir(), false
 		_, plan := extracted(t, s, Selection{})
 		testenv.Contains(t, strings.Join(plan.Warnings, "\n"), "a data directory ends where")
+		testenv.Must(t, plan.Check(safeguard.Accepted{}))
+		s.into.isRestored = true
+		_, plan = extracted(t, s, Selection{})
+		testenv.Contains(t, fmt.Sprint(plan.Check(safeguard.Accepted{})), "a data directory ends where", "--lose-recent-writes")
+		_, plan = extracted(t, s, Selection{Moment: past})
+		testenv.Must(t, plan.Check(safeguard.Accepted{}))
 	})
 }

@@ -59,8 +59,14 @@ func (x *extraction) doubtOf(c *cut) string {
 func (x *extraction) noteDoubts(to archive.Target) {
 	for _, c := range x.cuts {
 		told := x.MarksDoubt || x.temp == "" && (to != archive.Target{} || x.into.lacks[c.shard.ID] != 0)
-		if doubt := x.doubtOf(c); doubt != "" && !told {
-			x.notef("%s, so writes after %s may be missing", doubt, archive.FormatTime(c.at.Time))
+		const format = "%s, so writes after %s may be missing"
+		switch doubt := x.doubtOf(c); {
+		case doubt == "" || told:
+		// The cluster may have run on for any time without this node, and its directory cannot tell.
+		case x.into.isRestored && x.temp != "" && to == archive.Target{}:
+			x.losef(safeguard.RecentWrites, format, doubt, archive.FormatTime(c.at.Time))
+		default:
+			x.notef(format, doubt, archive.FormatTime(c.at.Time))
 		}
 	}
 }

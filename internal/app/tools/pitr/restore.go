@@ -71,6 +71,7 @@ func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live, expor
 	}
 	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
 		s.into = into
+		s.into.isRestored = len(into.shards) > 0
 		s.MarksDoubt = exports
 		e, err = s.Extract(ctx, r.Selection)
 		return err

@@ -51,12 +51,20 @@ const operations = {
 
 // Let the browser stream the download; a script would have to buffer the whole file. The result is a warning, or "".
 async function download(id) {
-  const a = make("a", ""), begun = await call("api/backup", {}), date = new Date(begun.time_ms ?? Date.now());
+  let begun = await call("api/backup", {});
+  if (begun.unconfirmed) {
+    if (!await ask("Download without recent writes?", doubtOf(id, begun), "Lose recent writes")) return "";
+    begun = await call("api/backup", {}); // The first one may have expired while the question was open.
+  }
+  const a = make("a", ""), date = new Date(begun.time_ms ?? Date.now());
   a.href = begun.path;
   a.download = `redoubt-${ownShard && `shard-${ownShard}-`}${id}-${date.toISOString().slice(0, 19).replaceAll(":", "")}.rdb`;
   a.click();
-  if (!begun.unconfirmed) return "";
-  return `The backup may lack acknowledged writes, because no leader has confirmed that ${id} is current (${begun.unconfirmed}). Its data are from ${date.toLocaleString()}.`;
+  return begun.unconfirmed ? doubtOf(id, begun) : "";
+}
+
+function doubtOf(id, begun) {
+  return `The backup may lack acknowledged writes, because no leader has confirmed that ${id} is current (${begun.unconfirmed}). Its data are from ${new Date(begun.time_ms ?? Date.now()).toLocaleString()}.`;
 }
 
 function operation(what, id, label) {
