@@ -74,7 +74,7 @@ func (g *Guard) NoteAddr(addr string) {
 	}
 }
 
-// Refused records that a process runs at a member's address, and has another secret.
+// Refused records that a process runs at a member's address, and has another secret or refuses plain text.
 func (g *Guard) Refused(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -112,7 +112,7 @@ func (g *Guard) mayBeClone() bool {
 	return !g.trusted.Load() && g.state.Addr != "" && g.state.Addr != g.cfg.Addr && len(g.silentVoters()) > 0
 }
 
-const otherSecret = "a voter runs with another secret, so this node may be a copy from before a change of the secret"
+const voterRefuses = "a voter runs and refuses this node, which may be a copy from before a change of masterauth or TLS"
 
 // doubt returns why an unchecked node cannot rule out that it is an old copy, and the voters whose answer would help.
 // The reason is empty if there is no such doubt.
@@ -127,7 +127,7 @@ func (g *Guard) doubt() (why string, awaited []string) {
 	// Copies from before a change of the secret would vouch for each other, beside an intact voter that refuses both.
 	refusing := g.votersThat(func(p peer) bool { return p.refuses })
 	if len(refusing) > 0 && len(g.votersThat(peer.hasRunOn)) == 0 {
-		return otherSecret, refusing
+		return voterRefuses, refusing
 	}
 	company := slices.DeleteFunc(slices.Clone(g.log.Voters), func(id string) bool {
 		return id == g.cfg.ID || slices.Contains(g.state.Absent, id)
@@ -202,8 +202,8 @@ func (g *Guard) reviewWait() {
 			return
 		}
 		cure := "start the missing nodes or, if they are lost, run redoubt cluster recover"
-		if why == otherSecret {
-			cure = "give the nodes one masterauth, or stop that voter if its secret is the wrong one"
+		if why == voterRefuses {
+			cure = "give the nodes the same masterauth and TLS, or stop that voter if its settings are the wrong ones"
 		}
 		text = fmt.Sprintf("it has no vote until it hears from %s, because %s; %s: see docs/operate/DISASTER.md",
 			strings.Join(awaited, ", "), why, cure)

@@ -110,8 +110,8 @@ func (d difference) describe(g, norm group) finding.Finding {
 		text = fmt.Sprintf("it has no %s, unlike %s", d.name, others)
 	}
 	if d.name == "auto-finalize-upgrade" && g.Value == "no" { // An operator may have set it a moment ago, on our advice.
-		text = fmt.Sprintf("it has %s no, unlike %s, which holds an upgrade back and lets the nodes take plain text. "+
-			"Leave that while you need a rollback, or while a node is to run without TLS. Afterwards", d.name, others)
+		text = fmt.Sprintf("it has %s no, unlike %s, which holds an upgrade back. Leave that while you need a rollback. "+
+			"Afterwards", d.name, others)
 		return finding.Finding{Topic: finding.Settings, Text: text + " " + d.remedy(norm)}
 	}
 	return finding.Finding{Topic: finding.Settings, Text: text + ": " + d.remedy(norm)}
