@@ -393,6 +393,15 @@ func (m *Machine) OnPropagateExact(listen func(index uint64, stream []byte)) {
 //go:noinline
 func (m *Machine) Propagates() bool { return m.hidden.(*machine).Propagates() }
 
+// SetReplicaLosses sets functions that report whether the listener of OnPropagate may lose the TTLs of hash fields, and
+// the state that HasOwnStreamState finds. If not, a change of such a key gives it a nil stream. Without a call both may
+// be lost. The functions are called under the machine's lock.
+//
+//go:noinline
+func (m *Machine) SetReplicaLosses(fieldTTLs, streamState func() bool) {
+	m.hidden.(*machine).SetReplicaLosses(fieldTTLs, streamState)
+}
+
 // SetReplicaModules sets a function that reports whether the listener of OnPropagate may get the values of modules'
 // types, such as JSON documents. By default it gets a nil stream instead. takes is called under the machine's lock.
 //

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
@@ -79,6 +80,20 @@ func (m *machine) restartStream() {
 
 // Propagates reports whether OnPropagate has set a listener. It takes no lock.
 func (m *machine) Propagates() bool { return m.propagates.Load() }
+
+// SetReplicaLosses sets functions that report whether the listener of OnPropagate may lose the TTLs of hash fields, and
+// the state that HasOwnStreamState finds. If not, a change of such a key gives it a nil stream. Without a call both may
+// be lost. The functions are called under the machine's lock.
+func (m *machine) SetReplicaLosses(fieldTTLs, streamState func() bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.core.Propagation.Refuses = func(it *store.Item) bool {
+		if h := store.UnpackedHash(it); h != nil {
+			return h.FirstDeadline() != 0 && !fieldTTLs()
+		}
+		return !streamState() && isStreamWithOwnState(it)
+	}
+}
 
 // SetReplicaModules sets a function that reports whether the listener of OnPropagate may get the values of modules'
 // types, such as JSON documents. By default it gets a nil stream instead. takes is called under the machine's lock.

@@ -285,7 +285,14 @@ func TestReplicaIsRefusedWhatItWouldLose(t *testing.T) {
 			}
 			r := newExternalReplica(t, s)
 			r.sync()
+			exact := newExternalReplica(t, s)
+			expect(t, exact.Conn, "OK", "REPLCONF", "redoubt-stream", "exact")
+			exact.sync()
 			write(lost.write)
+			write("SET last 1")
+			if followsUntilSet(r) || !followsUntilSet(exact) {
+				t.Error("the stream for Redis goes on, or the exact one has ended")
+			}
 			if got := text(t, newExternalReplica(t, s).Conn, "PSYNC", "?", "-1"); !strings.Contains(got, "set "+lost.setting+" to yes") {
 				t.Errorf("PSYNC: %s", got)
 			}
@@ -295,7 +302,24 @@ func TestReplicaIsRefusedWhatItWouldLose(t *testing.T) {
 				unaffected.sync()
 			}
 			expect(t, c, "OK", "CONFIG", "SET", lost.setting, "yes")
-			newExternalReplica(t, s).sync()
+			resigned := newExternalReplica(t, s)
+			resigned.sync()
+			write("HSET h g v")
+			write("XADD s * f v")
+			write("SET last 2")
+			if !followsUntilSet(resigned) {
+				t.Error("the stream has ended despite the setting")
+			}
 		})
 	}
+}
+
+// followsUntilSet reports whether a replica gets a SET before its stream ends.
+func followsUntilSet(r *externalReplica) bool {
+	for v, err := r.Receive(); err == nil; v, err = r.Receive() {
+		if v.Strings()[0] == "SET" {
+			return true
+		}
+	}
+	return false
 }

@@ -29,8 +29,11 @@ type Propagation struct {
 	// TakesModules, if set, reports whether the replicas have the types of modules. If not, such a value resynchronizes
 	// them, since they would skip its commands and go on.
 	TakesModules func() bool
-	lacksModules bool         // like Failed, but the exact stream goes on
-	exact        *Propagation // see ListenExactly
+	// Refuses, if set, reports whether the replicas would silently lack a part of a changed key. That resynchronizes
+	// them too.
+	Refuses func(*store.Item) bool
+	refused bool         // like Failed, but the exact stream goes on
+	exact   *Propagation // see ListenExactly
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
 	// it.
 	inUnit            bool
@@ -61,7 +64,7 @@ func (m *State) PropagateEntry() {
 func (m *State) deliver(e *Propagation) {
 	if e.broken() {
 		e.Listen(m.Index, nil)
-		e.Failed, e.lacksModules = false, false
+		e.Failed, e.refused = false, false
 	} else if len(e.stream) > 0 && m.Events.MayShow() {
 		e.Listen(m.Index, e.stream)
 	}
@@ -170,16 +173,16 @@ func (e *Propagation) fits(bytes int) bool {
 }
 
 // broken reports whether the current entry leaves a gap in the stream.
-func (e *Propagation) broken() bool { return e.Failed || e.lacksModules }
+func (e *Propagation) broken() bool { return e.Failed || e.refused }
 
 // wanted reports whether either stream still takes the commands of the current entry.
-func (e *Propagation) wanted() bool { return !e.Failed && (!e.lacksModules || e.exact != nil) }
+func (e *Propagation) wanted() bool { return !e.Failed && (!e.refused || e.exact != nil) }
 
 // admitsModules reports whether either stream may have a module's value. Replicas that lack modules are resynchronized
 // instead.
 func (e *Propagation) admitsModules() bool {
 	if e.TakesModules == nil || !e.TakesModules() {
-		e.lacksModules, e.DB = true, DBUnknown
+		e.refused, e.DB = true, DBUnknown
 	}
 	return e.wanted()
 }
@@ -214,6 +217,11 @@ func (tx *Tx) PropagateCall(c *command.Call) {
 	}
 	defer tx.State.guardPropagation()
 	if rule := CommandOf(c.Spec).Propagate; rule != nil {
+		for i, p := range e.Modified {
+			if i == 0 || p != e.Modified[i-1] {
+				tx.State.checkRefusal(p)
+			}
+		}
 		if c.Spec.Module == "" || e.admitsModules() {
 			rule(tx, c)
 		}
@@ -221,6 +229,17 @@ func (tx *Tx) PropagateCall(c *command.Call) {
 		return
 	}
 	tx.State.PropagateModified()
+}
+
+// checkRefusal breaks the stream for Redis if Refuses objects to a changed key.
+func (m *State) checkRefusal(p DBKey) {
+	e := &m.Propagation
+	if e.Refuses == nil || e.refused {
+		return
+	}
+	if it := m.At(p); it != nil && e.Refuses(it) {
+		e.refused, e.DB = true, DBUnknown
+	}
 }
 
 // guardPropagation recovers from a panic in propagation. Only some nodes propagate, so the panic must not affect the
@@ -247,6 +266,7 @@ func (m *State) PropagateModified() {
 	defer m.guardPropagation()
 	for i, p := range e.Modified {
 		if i == 0 || p != e.Modified[i-1] {
+			m.checkRefusal(p)
 			m.propagateValue(p)
 		}
 	}

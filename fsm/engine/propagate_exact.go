@@ -18,7 +18,7 @@ func (e *Propagation) ListenExactly(listen func(index uint64, stream []byte)) {
 
 // Restart sets Listen and begins that stream anew. The exact stream goes on.
 func (e *Propagation) Restart(listen func(index uint64, stream []byte)) {
-	*e = Propagation{Listen: listen, DB: DBUnknown, BytesMax: e.BytesMax, TakesModules: e.TakesModules, exact: e.exact}
+	*e = Propagation{Listen: listen, DB: DBUnknown, BytesMax: e.BytesMax, TakesModules: e.TakesModules, Refuses: e.Refuses, exact: e.exact}
 }
 
 // Reselect makes both streams go on with SELECT.
@@ -87,7 +87,7 @@ func exactRestore(words []string, v store.Value) []string {
 // streamMark is a position in the current entry's part of a stream.
 type streamMark struct {
 	bytes, db, multiAt, commands int
-	failed, lacksModules         bool
+	failed, refused              bool
 }
 
 // mark returns the present position. e may be nil.
@@ -95,7 +95,7 @@ func (e *Propagation) mark() streamMark {
 	if e == nil {
 		return streamMark{}
 	}
-	return streamMark{len(e.stream), e.DB, e.multiAt, e.commands, e.Failed, e.lacksModules}
+	return streamMark{len(e.stream), e.DB, e.multiAt, e.commands, e.Failed, e.refused}
 }
 
 // rewind takes back what was added since a mark. e may be nil.
@@ -104,5 +104,5 @@ func (e *Propagation) rewind(to streamMark) {
 		return
 	}
 	e.stream = e.stream[:to.bytes]
-	e.DB, e.multiAt, e.commands, e.Failed, e.lacksModules = to.db, to.multiAt, to.commands, to.failed, to.lacksModules
+	e.DB, e.multiAt, e.commands, e.Failed, e.refused = to.db, to.multiAt, to.commands, to.failed, to.refused
 }

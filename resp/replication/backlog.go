@@ -96,6 +96,7 @@ func (b *Backlog) start() {
 		return
 	}
 	b.source.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
+	b.source.SetReplicaLosses(b.cfg.Live(loseFieldTTLsSetting).Bool, b.cfg.Live(loseStreamStateSetting).Bool)
 	b.listen(b.feed)
 }
 

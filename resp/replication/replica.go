@@ -26,6 +26,8 @@ type Source interface {
 	OnPropagateExact(listen func(index uint64, stream []byte))
 	// SetReplicaModules can keep the values of modules out of the stream; see fsm.Machine.SetReplicaModules.
 	SetReplicaModules(takes func() bool)
+	// SetReplicaLosses can end the stream where it would lose something; see fsm.Machine.SetReplicaLosses.
+	SetReplicaLosses(fieldTTLs, streamState func() bool)
 	// HasFieldTTLs and HasStreamsWithOwnState look for what neither the file nor the stream can bring to Redis.
 	HasFieldTTLs() bool
 	HasStreamsWithOwnState() bool

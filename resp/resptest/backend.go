@@ -360,6 +360,10 @@ func (b *Backend) SetReplicaModules(takes func() bool) { b.machine.SetReplicaMod
 func (b *Backend) HasFieldTTLs() bool           { return b.machine.HasFieldTTLs() }
 func (b *Backend) HasStreamsWithOwnState() bool { return b.machine.HasStreamsWithOwnState() }
 
+func (b *Backend) SetReplicaLosses(fieldTTLs, streamState func() bool) {
+	b.machine.SetReplicaLosses(fieldTTLs, streamState)
+}
+
 func (b *Backend) OnPropagate(listen func(index uint64, stream []byte)) {
 	b.machine.OnPropagate(listen)
 }
