@@ -67,7 +67,7 @@ func settingsPage() string {
 		}
 	}
 	b.WriteString(strings.Join(names, ", ") + "\n")
-	b.WriteString("\nSome of them cannot be ignored safely, so CONFIG SET accepts only the values that describe what Redoubt does:\n\n" +
+	b.WriteString("\nSome of them cannot be ignored safely, so a file, a flag and CONFIG SET take only the values that describe what Redoubt does:\n\n" +
 		"| setting | values | why |\n| --- | --- | --- |\n")
 	for _, name := range []string{"locale-collate", "stream-idmp-duration", "stream-idmp-maxsize"} {
 		s, _ := Lookup(name)
