@@ -59,6 +59,8 @@ func (m *machine) hasNodeFiles() bool { return m.files[nodeSettings] != "" || m.
 // surveyScript needs no program of ours, because a machine may have none yet, or that of the last release.
 const surveyScript = `for unit in ` + nodeUnit + ` ` + proxyUnit + `; do
 	echo "$unit $(systemctl is-active $unit 2>/dev/null)"
+	echo "$unit.life $(cut -d' ' -f1 /proc/uptime)" \
+		$(for name in NRestarts ActiveEnterTimestampMonotonic; do systemctl show $unit -p $name --value 2>/dev/null; done)
 	if systemctl is-enabled --quiet $unit 2>/dev/null; then echo "$unit.enabled yes"; fi
 	if [ -e ` + notesDir + `/$unit ]; then echo "$unit.due yes"; fi
 done
@@ -78,6 +80,9 @@ func (m *machine) survey() error {
 	m.version, m.packageDigest, m.hasMark = facts["version"], facts["package"], facts["mark"] != ""
 	for unit, s := range map[string]*service{nodeUnit: &m.node, proxyUnit: &m.proxy} {
 		*s = service{state: facts[unit], isEnabled: facts[unit+".enabled"] != "", isDue: facts[unit+".due"] != ""}
+		if s.isActive() && keepsExiting(facts[unit+".life"]) {
+			s.state = "activating"
+		}
 	}
 	if m.files, err = m.readFiles(provision.Paths()...); err != nil {
 		return err
@@ -91,6 +96,18 @@ func (m *machine) survey() error {
 		m.identity.HasState = true // A damaged directory is not an empty one.
 	}
 	return nil
+}
+
+// steadySeconds is how long a service that systemd has restarted several times must have run to count as running.
+const steadySeconds = 30
+
+// keepsExiting reports whether a service is only between two failures, like a node that was put back to a release which
+// cannot read the log. Such a node needs its package now, and could never take part in a rolling restart. life has the
+// machine's uptime in seconds, the count of automatic restarts, and the uptime of the last start in microseconds.
+func keepsExiting(life string) bool {
+	var uptime, restarts, startedMicros float64
+	_, err := fmt.Sscan(life, &uptime, &restarts, &startedMicros)
+	return err == nil && restarts > 1 && uptime-startedMicros/1e6 < steadySeconds
 }
 
 // fields returns the rest of each line by its first word.
