@@ -19,7 +19,11 @@ func apart(t *testing.T, voters int, f func(t testing.TB, s *simtest.Sim, leader
 		leader := s.WaitLeader()
 		s.MustWrite("SET", "k", "old")
 		s.WaitConverged()
-		f(t, s, leader, restOf(s, leader)[0])
+		// The first forwarded write of a new cluster can take up to a round trip longer than all later ones.
+		near := restOf(s, leader)[0]
+		near.Write("SET", "k", "old")
+		time.Sleep(time.Second)
+		f(t, s, leader, near)
 	})
 }
 
