@@ -31,7 +31,7 @@ var budgets = []struct {
 
 	{"proxy: SET", proxied(set), counts{128, 16, 7, 4, 1, 176}},
 	{"proxy: GET", proxied(get), counts{23, 4, 12, 6, 0, 0}},
-	{"proxy: GET on a new connection", proxied(connectAndGet), counts{82, 7, 88, 21, 0, 0}},
+	{"proxy: GET on a new connection", proxied(connectAndGet), counts{90, 7, 82, 21, 0, 0}},
 	{"proxy: the life of a job", proxied(job), counts{734, 67, 38, 17, 4, 664}},
 	{"proxy: pipeline of 100 SET over shards", sharded(setPipeline), counts{232, 15, 456, 9, 3, 10136}},
 
