@@ -251,7 +251,7 @@ func checkChainLosesNothing(t *testing.T, middle string) {
 
 func TestRedisServerKeepsTheStreamForRedis(t *testing.T) {
 	t.Parallel()
-	master := newStandIn(t).start()
+	master := newStandIn(t).start("--repl-lose-field-ttls", "yes")
 	newStandIn(t).start("--replicaof", localHost, master.port)
 	master.expect("SET k 1; WAIT 1 0", "^1$")
 	redis, err := net.Dial("tcp", localHost+":"+master.port)
