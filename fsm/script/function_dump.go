@@ -98,6 +98,13 @@ func restoreLibraries(tx *engine.Tx, libs []*Library, policy string) (errText st
 	if policy != "flush" {
 		all = *stateOf(tx).Functions
 	}
+	// A function may move from one replaced library to another, so all of those go before the first new one comes.
+	if policy == "replace" && tx.HasLevel(release.LevelMovedFunctions) {
+		kept := Functions{Libs: slices.DeleteFunc(slices.Clone(all.Libs), func(old *Library) bool {
+			return slices.ContainsFunc(libs, func(l *Library) bool { return l.name == old.name })
+		})}
+		all, _ = kept.with(nil) // Fewer libraries cannot collide.
+	}
 	for _, l := range libs {
 		old := all.lib(l.name)
 		if old != nil && policy == "append" {

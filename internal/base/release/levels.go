@@ -168,4 +168,6 @@ const (
 	LevelShortWay = Level130
 	// LevelSparedVictims spares a key that was chosen for eviction if the kept settings no longer allow its eviction.
 	LevelSparedVictims = Level130
+	// LevelMovedFunctions lets FUNCTION RESTORE REPLACE move a function from one library to another.
+	LevelMovedFunctions = Level130
 )
