@@ -135,6 +135,13 @@ func TestRelayKeepsTheWritesOfOthers(t *testing.T) {
 	awaitLibrary(1)
 	talk.SendAll(t, masters[0], []string{"FUNCTION", "DELETE", "theirs"})
 	awaitLibrary(0)
+	// Somebody else may delete a copied library before the source does.
+	talk.SendAll(t, masters[0], load("gone"))
+	c.Await("the second library is copied", func() bool { return !c.Do("FUNCTION", "DELETE", "gone").IsError() })
+	talk.SendAll(t, masters[0], []string{"FUNCTION", "DELETE", "gone"}, load("theirs"))
+	awaitLibrary(1)
+	talk.SendAll(t, masters[0], []string{"FUNCTION", "DELETE", "theirs"})
+	awaitLibrary(0)
 	talk.SendAll(t, masters[1], []string{"FLUSHALL"})
 	c.Await("the import has ended or started over", func() bool { return !relay.Running() || c.Do("EXISTS", "ours").Int == 0 })
 	if keys, libraries := c.Do("EXISTS", "ours").Int, len(c.Do("FUNCTION", "LIST").Elems); keys != 1 || libraries != 1 {

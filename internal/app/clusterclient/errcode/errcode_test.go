@@ -22,6 +22,7 @@ func TestRepliesOfReleasedServers(t *testing.T) {
 		NoDatabase:        "ERR SELECT is not allowed in cluster mode",
 		NoPasswordSet:     "ERR AUTH <password> called without any password configured for the default user.",
 		NoSuchSeries:      "ERR TSDB: the key does not exist",
+		NoSuchLibrary:     "ERR Library not found",
 		NoSuchKey:         "ERR no such key",
 		StreamIDTooLow:    "ERR The ID specified in XADD is equal or smaller than the target stream top item",
 		Syntax:            "ERR syntax error",

@@ -19,6 +19,7 @@ const (
 	NoDatabase      Code = "no database"
 	NoPasswordSet   Code = "no password set"
 	NoSuchSeries    Code = "no such series"
+	NoSuchLibrary   Code = "no such library"
 	NoSuchKey       Code = "no such key"
 	StreamIDTooLow  Code = "stream ID too low"
 	Syntax          Code = "syntax"
@@ -58,6 +59,7 @@ var phrases = map[Code]func(text string) bool{
 	NoDatabase:      contains("DB index", "SELECT is not allowed"),
 	NoPasswordSet:   contains("without any password configured"),
 	NoSuchSeries:    contains("does not exist", "WRONGTYPE"),
+	NoSuchLibrary:   begins("ERR Library not found"),
 	NoSuchKey:       contains("no such key"),
 	StreamIDTooLow:  contains("ID specified in XADD is equal or smaller"),
 	Syntax:          contains("syntax error"),

@@ -255,7 +255,7 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 }
 
 // restoreFunctions loads function libraries into every shard. libraries has their code by name, and policy is the last
-// argument of FUNCTION RESTORE: APPEND, REPLACE or FLUSH.
+// argument of FUNCTION RESTORE: APPEND or REPLACE.
 func (c *keyCopier) restoreFunctions(libraries map[string]string, policy string) error {
 	w := rdb.NewPayload()
 	for _, name := range slices.Sorted(maps.Keys(libraries)) {

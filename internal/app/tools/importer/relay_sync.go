@@ -274,27 +274,23 @@ func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
 	return nil, resyncError(c.Addr + " is a new master or has restarted")
 }
 
-// copyFunctions gives every shard the libraries of all masters, and removes those that the source has deleted. It keeps
-// the libraries that others have loaded into the cluster.
+// copyFunctions gives every shard the libraries of all masters, and removes those that the source has deleted. Others
+// may load libraries into the cluster at any moment, so each command names only libraries of the source.
 func (r *relay) copyFunctions(ctx context.Context) error {
 	libraries, err := r.source.libraries(ctx)
 	if err != nil {
 		return err
 	}
-	present, err := r.im.Inspect(ctx, r.im.Addr, "FUNCTION", "LIST", "WITHCODE")
-	if err != nil {
-		return sourceError{fmt.Errorf("list the cluster's libraries: %w", err)} // The round is then tried again.
-	}
-	all := map[string]string{}
-	for _, library := range present.Elems {
-		fields := library.Fields()
-		if _, copied := r.libraries[fields["library_name"]]; !copied {
-			all[fields["library_name"]] = fields["library_code"]
+	for name := range r.libraries {
+		if _, kept := libraries[name]; !kept {
+			if err := r.im.sender.broadcast("FUNCTION", "DELETE", name); err != nil {
+				return err
+			}
 		}
 	}
-	maps.Copy(all, libraries)
+	// A restore that fails may have reached some shards, so its libraries count as copied beforehand.
 	r.libraries = libraries
-	return r.restoreFunctions(all, "FLUSH")
+	return r.restoreFunctions(libraries, "REPLACE")
 }
 
 // copyIndexes gives the cluster the source's search indexes, and drops those that the source has dropped.

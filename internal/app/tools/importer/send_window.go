@@ -98,6 +98,7 @@ var errLibraryExists = errors.New("redoubt import decides with --replace or --me
 //   - An earlier attempt to send the call has an unknown outcome, and v is an error that a second execution would give.
 //   - The call renames a large value from its temporary name, but the value has a deadline and has expired.
 //   - The call adds an item to a Bloom filter that is full.
+//   - The call deletes a function library that is already gone.
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch refused := errcode.OfValue(v); {
 	case !v.IsError():
@@ -111,6 +112,7 @@ func (w *window) settle(c *call, v respclient.Value) error {
 	// RedisBloom, the source's module for Bloom filters, replicates BF.ADD even if its own filter was full and refused
 	// the item. So the same refusal in the cluster does not mean that data is lost.
 	case refused.Is(errcode.FilterFull):
+	case w.global && refused.Is(errcode.NoSuchLibrary):
 	case w.global && refused.Is(errcode.LibraryExists):
 		return fmt.Errorf("%w: %w", clusterclient.Refused(w.describe(c), refused), errLibraryExists)
 	default:
