@@ -13,7 +13,10 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/operator"
 	"github.com/redoubtdb/redoubt/integration/internal/talk"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/app/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/app/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/text/terminal"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -97,4 +100,21 @@ func TestImportOfTimeSeriesByDump(t *testing.T) {
 	target.Do("TS.ADD", "a", "10", "0")
 	testenv.Contains(t, fmt.Sprint(target.Do("TS.GET", "b").Flat()), "[0 1.5]")
 	testenv.Contains(t, talk.MustDo(t, talk.Dial(t, target.Leader().RespAddr), "CONFIG", "SET", "ts-retention-policy", "5").Str, "is fixed")
+}
+
+func TestRuleAcrossSlotsIsCreatedAfterThePlan(t *testing.T) {
+	t.Parallel()
+	first := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	second := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader().RespAddr
+	out := cues{"has had a single shard so far": func() {
+		for _, line := range []string{"TS.CREATE a", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION sum 10"} {
+			first.Do(strings.Fields(line)...)
+		}
+	}}
+	o := &shardadmin.Operation{
+		Admin: &clusterclient.Admin{Addr: first.Leader().RespAddr},
+		UI:    terminal.New(nil, out, out), Yes: true, Patience: testcluster.AwaitTimeout,
+	}
+	_, err := o.Add(t.Context(), []string{second}, "")
+	testenv.Contains(t, fmt.Sprint(err), `database 0: "a" to "b"`)
 }

@@ -75,7 +75,7 @@ func TestAddShardNamesWhatTheProxyWillRefuse(t *testing.T) {
 	application(p.Addr, "MONITOR")
 	application(c.Nodes[0].StandaloneAddr, "REDOUBT LINK ROUTES plain", "HELLO 3", "CLIENT TRACKING ON") // as a proxy of 1.1.0
 	lasting := []string{"use CLIENT TRACKING with REDIRECT,", "use CLIENT TRACKING in RESP2,", "use MONITOR,",
-		"use CLIENT TRACKING through a proxy of 1.1.0 or older,"}
+		"use CLIENT TRACKING through a proxy that needs an upgrade,"}
 	application(p.Addr, "CLIENT REPLY ON").Close()
 	application(p.Addr, "CLIENT UNBLOCK "+target, "MULTI", "DBSIZE", "EXEC").Close()
 	refusal := operate(add)

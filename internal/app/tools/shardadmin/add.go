@@ -85,6 +85,12 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}
+	// The operator may have taken long to answer, and TS.INFO hides a rule across slots once there are shards.
+	if first && !o.RiskSeriesRules {
+		if err := o.checkRules(ctx, clusterclient.FindShard(st, st.Self)); err != nil {
+			return "", err
+		}
+	}
 	for _, c := range chosen {
 		if st, err = o.join(ctx, c); err != nil {
 			if first {

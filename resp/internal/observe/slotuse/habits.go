@@ -94,7 +94,7 @@ func (c Client) lastingHabit() string {
 	case c.Shared.Proto.Load() != wire.RESP3:
 		return "CLIENT TRACKING in RESP2"
 	case !routing.Tracks:
-		return "CLIENT TRACKING through a proxy of 1.1.0 or older"
+		return "CLIENT TRACKING through a proxy that needs an upgrade"
 	}
 	return ""
 }
