@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -27,7 +28,7 @@ type service struct {
 		ClusterIP string
 		Ports     []port
 	}
-	listeners []net.Listener
+	listeners map[port]net.Listener
 }
 
 type endpointSlice struct {
@@ -68,9 +69,16 @@ func (n *network) serviceChanged(s *service, deleted bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	defer n.publish()
-	if old := n.services[s.Metadata.UID]; old != nil { // Its ports may have changed. Open connections stay.
-		for _, l := range old.listeners {
-			_ = l.Close()
+	// A pod that is being forked holds a copy of each socket for a moment, so a port that has just been closed may not
+	// be free. A port that stays therefore keeps its listener. Open connections stay in any case.
+	s.listeners = map[port]net.Listener{}
+	if old := n.services[s.Metadata.UID]; old != nil {
+		for p, l := range old.listeners {
+			if !deleted && slices.Contains(s.Spec.Ports, p) {
+				s.listeners[p] = l
+			} else {
+				_ = l.Close()
+			}
 		}
 	}
 	if deleted {
@@ -79,8 +87,8 @@ func (n *network) serviceChanged(s *service, deleted bool) {
 	}
 	n.services[s.Metadata.UID] = s
 	for _, p := range s.Spec.Ports {
-		if s.Spec.ClusterIP != "None" {
-			s.listeners = append(s.listeners, n.listen(s, p))
+		if s.Spec.ClusterIP != "None" && s.listeners[p] == nil {
+			s.listeners[p] = n.listen(s, p)
 		}
 	}
 }
