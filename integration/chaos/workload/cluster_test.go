@@ -22,18 +22,20 @@ const (
 // TestWithoutFaults checks that all workloads make progress and find no violation on a healthy cluster.
 func TestWithoutFaults(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true, StandalonePorts: true})
+	proxy := c.StartProxy()
+	proxies := []func() string{func() string { return proxy.Addr }}
 	t.Run("all", func(t *testing.T) {
 		for _, name := range workload.Names() {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				// How much gets done in a given time depends on the machine, so a run that has done little is repeated.
 				for length := runFor; length <= runForMax; length *= 2 {
-					r := drive(t, workload.Options{Nodes: c.Addrs, Clients: 4, Seed: 1, Started: time.Now()}, name, length)
+					r := drive(t, workload.Options{Nodes: c.Addrs, Proxies: proxies, Clients: 4, Seed: 1, Started: time.Now()}, name, length)
 					if len(r.Violations) > 0 || r.Undecided > 0 {
 						t.Fatalf("%d histories are undecided, and the violations are %q", r.Undecided, r.Violations)
 					}
-					if r.Acked >= 20 && r.Reads >= 20 {
+					if r.Acked >= 20 && (r.Reads >= 20 || name == "impatient") { // That workload reads only at its end.
 						return
 					}
 				}
