@@ -144,7 +144,11 @@ func broadcastUnless(f *fanOut, getsItAnyway func(link.Table) bool) {
 				f.restart(func(f *fanOut) { broadcastUnless(f, getsItAnyway) })
 				return
 			}
-			f.answer(outcomeOfWrite(asked, most))
+			reply := outcomeOfWrite(asked, most)
+			if len(leftOut) > 0 && reply.HasCode("CLUSTERDOWN") { // Other shards answer, so say which one does not.
+				reply = relay.ErrorReply(reply.Text() + " (shard " + asked[0].id + ")")
+			}
+			f.answer(reply)
 		})
 	})
 }
