@@ -178,6 +178,6 @@ func TestPlanOfAMoveKnowsTheMemoryLimit(t *testing.T) {
 	limited := func(n *testcluster.Node) { n.Wrapper = []string{"env", "GOMEMLIMIT=128MiB"} }
 	small := s.Add(testcluster.Start(t, testcluster.Options{Nodes: 1, Prepare: limited}))
 	small.Await("it has a budget", func() bool { return small.Leader().InfoInt("memory", "maxmemory_budget") > 0 })
-	operator.MustFail(t, "memory limit", shardsCommand(s, "move-slots", "0-16383", "--to", small.ID, "--dry-run")...)
+	operator.MustFail(t, "the budget within its nodes' memory", shardsCommand(s, "move-slots", "0-16383", "--to", small.ID, "--dry-run")...)
 	operator.MustRun(t, shardsCommand(s, "move-slots", "0-999", "--to", small.ID)...)
 }
