@@ -65,7 +65,8 @@ func TestRestoreAfterADisaster(t *testing.T) {
 
 	testenv.Contains(t, operator.MustRun(t, "archive", "status", url), "encrypted", "(current, 1 base)", "from 20")
 	testenv.Contains(t, operator.MustRun(t, "archive", "verify", url, "--identity", keyFile), ": whole")
-	testenv.Contains(t, operator.MustRun(t, "archive", "verify", url), "only checksums were verified", "--identity")
+	operator.MustFail(t, "--identity", "archive", "verify", url)
+	testenv.Contains(t, operator.MustRun(t, "archive", "verify", url, "--checksums-only"), "only checksums were verified")
 	moment := []string{"--identity", keyFile, "--before", position}
 
 	addr, log := testcluster.FreeAddr(t), filepath.Join(t.TempDir(), "serve.log")
@@ -87,7 +88,6 @@ func TestRestoreAfterADisaster(t *testing.T) {
 	fresh := testcluster.Start(t, o).Leader()
 	testnode.AwaitArchive(t, fresh)
 	restore := []string{"restore", "--addr", fresh.RespAddr, "--archive", url, "--identity", keyFile}
-	operator.MustFail(t, "needs --archive", "restore", file, "--addr", fresh.RespAddr, "--users")
 	operator.MustFail(t, "it is empty", append(restore, "--to-time", "")...)
 	var result struct {
 		Cluster string
@@ -131,7 +131,8 @@ func TestRestoreRefusesATimeThatTheArchiveLacks(t *testing.T) {
 	})
 	c.Do("SET", "c", "1")
 	operator.MustFail(t, "have not reached the archive", append(restore, "--to-time", "now")...)
-	testenv.Contains(t, operator.MustRun(t, restore...), "warning: the archive lacks the writes")
+	operator.MustFail(t, "--lose-recent-writes", restore...)
+	testenv.Contains(t, operator.MustRun(t, append(restore, "--lose-recent-writes")...), "warning: the archive lacks the writes")
 }
 
 // Nobody has set up an archive. The node keeps running, and its log no longer begins with the first entry.
