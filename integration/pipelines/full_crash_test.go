@@ -94,6 +94,11 @@ func (k crash) run(t *testing.T) {
 	d := drainer{conn: talk.Dial(t, p.Addr), key: "jobs"}
 	fillQueue(c, d.key, 100)
 	fill(c)
+	if k.followers != "" { // Until the upgrade is final, each node has a maxmemory of its own.
+		for _, n := range c.Followers() {
+			n.Do("CONFIG", "SET", "maxmemory", "4mb")
+		}
+	}
 	for range 5 { // The proxy's batches grow.
 		testenv.Must(t, d.exchange())
 	}
