@@ -98,7 +98,7 @@ func restoreLibraries(tx *engine.Tx, libs []*Library, policy string) (errText st
 	if policy != "flush" {
 		all = *stateOf(tx).Functions
 	}
-	// A function may move from one replaced library to another, so all of those go before the first new one comes.
+	// A function may move between two replaced libraries, so remove all replaced libraries before adding any.
 	if policy == "replace" && tx.HasLevel(release.LevelMovedFunctions) {
 		kept := Functions{Libs: slices.DeleteFunc(slices.Clone(all.Libs), func(old *Library) bool {
 			return slices.ContainsFunc(libs, func(l *Library) bool { return l.name == old.name })

@@ -78,7 +78,7 @@ func TestTargetsFollowTheMembers(t *testing.T) {
 
 	fresh := []*testcluster.Node{c.Join(leader), c.Join(leader)}
 	c.Await("the new nodes vote", func() bool { return leader.InfoInt("raft", "raft_voters") == 5 })
-	proxy.AwaitNodes(4) // A proxy asks for the members only every few seconds, and needs an old node for that.
+	proxy.AwaitNodes(4) // The proxy learns of new members only every few seconds, and only from a node that it knows.
 	for _, n := range []*testcluster.Node{dead, retired, leader} {
 		operator.MustRun(t, "cluster", "remove", n.ID, "--addr", fresh[0].RespAddr)
 	}

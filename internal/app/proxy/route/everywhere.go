@@ -145,7 +145,7 @@ func broadcastUnless(f *fanOut, getsItAnyway func(link.Table) bool) {
 				return
 			}
 			reply := outcomeOfWrite(asked, most)
-			if len(leftOut) > 0 && reply.HasCode("CLUSTERDOWN") { // Other shards answer, so say which one does not.
+			if len(leftOut) > 0 && reply.HasCode("CLUSTERDOWN") { // Other shards answer, so name the silent shard.
 				reply = relay.ErrorReply(reply.Text() + " (shard " + asked[0].id + ")")
 			}
 			f.answer(reply)
