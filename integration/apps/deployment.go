@@ -147,7 +147,8 @@ func (d *deployment) restart(p *process) {
 	p.Relaunch()
 }
 
-var errorLine = regexp.MustCompile(`Error: |quitting`)
+// Node.js prints an error of ioredis as "SimpleError [ReplyError]: text".
+var errorLine = regexp.MustCompile(`Error\]?: |quitting`)
 
 // lastError returns the last line of a log that speaks of an error.
 func lastError(log string) (last string) {

@@ -76,7 +76,7 @@ type container struct {
 type fieldRef struct{ FieldPath string }
 
 type probe struct {
-	HTTPGet                                         struct{ Path, Port string }
+	HTTPGet                                         struct{ Path, Port, Scheme string }
 	PeriodSeconds, TimeoutSeconds, FailureThreshold int
 }
 

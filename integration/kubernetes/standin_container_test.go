@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -219,10 +220,12 @@ func (w *worker) probe(ctx context.Context, c container, p *probe, verdict func(
 	url := ""
 	for _, port := range c.Ports {
 		if port.Name == p.HTTPGet.Port {
-			url = fmt.Sprintf("http://%s:%d%s", w.ip(), port.ContainerPort, p.HTTPGet.Path)
+			url = fmt.Sprintf("%s://%s:%d%s", p.HTTPGet.Scheme, w.ip(), port.ContainerPort, p.HTTPGet.Path)
 		}
 	}
-	client := http.Client{Timeout: seconds(p.TimeoutSeconds), Transport: &http.Transport{DisableKeepAlives: true}}
+	// The kubelet verifies no certificate for a probe.
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	client := http.Client{Timeout: seconds(p.TimeoutSeconds), Transport: transport}
 	for failures := 0; ctx.Err() == nil; tick.Sleep(ctx, seconds(p.PeriodSeconds)) {
 		resp, err := client.Get(url)
 		failures++
