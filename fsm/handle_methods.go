@@ -848,6 +848,11 @@ func (m *Machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 	return m.hidden.(*machine).Watch(db, keys, clock)
 }
 
+// WatchGroups changes fresh watches so that they also fail if the consumer groups of their streams change.
+//
+//go:noinline
+func (m *Machine) WatchGroups(ws []command.Watch) { m.hidden.(*machine).WatchGroups(ws) }
+
 // WatchesHold reports whether watched keys are unchanged in the applied state.
 //
 //go:noinline

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/bulk/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/types/series"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/contract/shardmail"
@@ -57,16 +58,16 @@ func (m *machine) nextSlots(step slots.Step) (*slots.State, error) {
 	last := m.lastSlots()
 	next, err := last.Apply(slots.ShardID(m.cluster.ID), m.core.Now, step)
 	if next != last {
-		if err := m.checkOp(step.Op); err != nil {
+		if err := m.checkStep(&step); err != nil {
 			return last, err
 		}
 	}
 	return next, err
 }
 
-// checkOp returns the reason why the data do not allow a step that the protocol does.
-func (m *machine) checkOp(op slots.Op) error {
-	switch {
+// checkStep returns the reason why the data do not allow a step that the protocol does.
+func (m *machine) checkStep(step *slots.Step) error {
+	switch op := step.Op; {
 	case m.cluster.ID == "":
 		return errors.New("the cluster is not initialized yet")
 	case op == slots.OpUnshard && m.cluster.Level < release.LevelGuards:
@@ -80,6 +81,10 @@ func (m *machine) checkOp(op slots.Op) error {
 		return errors.New("the cluster has keys, and only an empty one can become a shard")
 	case m.indexing != nil && op != slots.OpUnshard:
 		return errors.New("the shard is still indexing its keys by slot")
+	case op == slots.OpFound && step.Tentative && m.cluster.Level >= release.LevelRulesBarShards &&
+		series.HasCrossingRule(&m.core):
+		// The error names no key, because the operator may not be allowed to read keys.
+		return errors.New("shards would end a rule of a time series whose keys are in different slots")
 	}
 	return nil
 }

@@ -105,3 +105,20 @@ func TestRecoveredShardIsFenced(t *testing.T) {
 	}
 	r.agree()
 }
+
+func TestRuleAcrossSlotsBarsTheSecondShard(t *testing.T) {
+	for _, remedy := range []string{"TS.DELETERULE a b", "DEL a", "DEL b", "RENAME b {a}b", "SET a 1"} {
+		r := newReplicas(t)
+		p, add := peerOf(r), slots.Step{Op: slots.OpFound, Tentative: true}
+		r.answers("TS.CREATE a", "OK")
+		r.answers("TS.CREATE b", "OK")
+		r.answers("TS.CREATERULE a b AGGREGATION sum 10", "OK")
+		p.refuse(add, "rule of a time series")
+		r.replyOf(remedy)
+		p.step(add)
+		if r.m[0].Slots() == nil {
+			t.Errorf("after %s the cluster is no shard", remedy)
+		}
+		r.agree()
+	}
+}

@@ -149,6 +149,15 @@ func (m *machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 	return ws
 }
 
+// WatchGroups changes fresh watches so that they also fail if the consumer groups of their streams change.
+func (m *machine) WatchGroups(ws []command.Watch) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for i := range ws {
+		ws[i].CreatedSeq += m.core.GroupsFingerprint(&ws[i])
+	}
+}
+
 // WatchesHold reports whether watched keys are unchanged in the applied state.
 func (m *machine) WatchesHold(ws []command.Watch) bool {
 	m.mu.RLock()

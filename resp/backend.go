@@ -77,8 +77,10 @@ type Backend interface {
 	ViewNoOps(calls []command.Call, batch link.Step, o command.ReadOptions, r command.Reply) bool
 	// AppliedIndex returns the index of the last entry that the node has applied. It never waits.
 	AppliedIndex() uint64
-	// Watch returns the current versions of keys, and Holds reports whether they are unchanged.
+	// Watch returns the current versions of keys, and WatchesHold reports whether they are unchanged. WatchGroups makes
+	// fresh watches cover the consumer groups of streams too.
 	Watch(db int, keys [][]byte) []command.Watch
+	WatchGroups(watches []command.Watch)
 	WatchesHold(watches []command.Watch) bool
 	// Time returns the cluster's time, which may differ from the local clock. On the leader it is the timestamp of the
 	// next entry, and AdvanceTime moves log time up to it.

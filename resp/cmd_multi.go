@@ -61,7 +61,12 @@ func watch(c *conn, w *wire.Writer, args [][]byte) {
 		}
 	}
 	c.srv.backend.QuorumMember().AwaitVouched() // The leader too may lack an acknowledged write.
-	commands.ReplyOK(w, c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:]))
+	earlier := len(c.Txn.Watches)
+	errText := c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:])
+	if c.Capa.WatchGroups {
+		c.srv.backend.WatchGroups(c.Txn.Watches[earlier:])
+	}
+	commands.ReplyOK(w, errText)
 }
 
 func unwatch(c *conn, w *wire.Writer, _ [][]byte) {

@@ -94,7 +94,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 		PersistentPreRunE: applyConnectionDefaults,
 	}
 	cmd.Flags().BoolVar(&o.ProtectClients, "protect-clients", false, "refuse if the plan lists anything that will break")
-	cmd.Flags().BoolVar(&o.RiskSeriesRules, "risk-series-rules", false, "go on although this user cannot look for rules of time series that cross slots, which will end")
+	cmd.Flags().BoolVar(&o.RiskSeriesRules, "risk-series-rules", false, "go on although this user cannot look for rules of time series that cross slots")
 	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+", or the file in "+newPasswordEnv+clusterclient.FileSuffix+")")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
 		if err := o.AwaitStart(ctx, func() error { return checkConnection(o.Admin) }); err != nil {

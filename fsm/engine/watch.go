@@ -27,7 +27,8 @@ func (m *State) WatchesHold(ws []command.Watch) bool {
 		if version != w.Version || version == versionElsewhere {
 			return false
 		}
-		if createdSeq != w.CreatedSeq && !m.onlyOthersCreated(w, createdSeq-w.CreatedSeq) {
+		if createdSeq != w.CreatedSeq && createdSeq+m.GroupsFingerprint(w) != w.CreatedSeq &&
+			!m.onlyOthersCreated(w, createdSeq-w.CreatedSeq) {
 			return false
 		}
 	}

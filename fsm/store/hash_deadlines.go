@@ -127,7 +127,7 @@ func (it *Item) FieldsDue(clock int64) int {
 // SetValue changes an item's value in place and reports whether that was possible.
 func (ks *Keyspace) SetValue(hash uint64, it *Item, v Value) bool {
 	was, held, modules := it.IndexedFieldDeadline(), it.counted(), it.moduleKeys()
-	formerLabels := it.labels()
+	formerLabels, series := it.labels(), it.seriesKeys()
 	if !it.SetValue(v) {
 		return false
 	}
@@ -136,6 +136,7 @@ func (ks *Keyspace) SetValue(hash uint64, it *Item, v Value) bool {
 	}
 	if now := it.moduleKeys(); modules+now > 0 {
 		ks.ModuleKeys += now - modules
+		ks.SeriesKeys += it.seriesKeys() - series
 		ks.labels.Update(it.Key(), formerLabels, it.labels())
 	}
 	ks.recount(hash, it, held)

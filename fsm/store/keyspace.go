@@ -22,6 +22,7 @@ type Keyspace struct {
 	Deadlines, Fields *ExpiryIndex
 	Keys              int // number of keys, chained ones included
 	ModuleKeys        int // number of those whose type Redis has in a module
+	SeriesKeys        int // number of the time series among those
 	Bytes             int64
 	Total             *Usage // totals shared by all databases
 	FlushedAt         uint64 // the modification counter at the last flush, for the undo log
@@ -48,7 +49,8 @@ func NewKeyspace(all *Usage) *Keyspace {
 // Snapshot returns a read-only copy without the indexes. The caller must also increment the generation.
 func (ks *Keyspace) Snapshot() *Keyspace {
 	return &Keyspace{
-		Items: itemsOf(ks).copy(), Keys: ks.Keys, ModuleKeys: ks.ModuleKeys, Hidden: ks.Hidden, owned: ks.owned,
+		Items: itemsOf(ks).copy(), Keys: ks.Keys, ModuleKeys: ks.ModuleKeys, SeriesKeys: ks.SeriesKeys,
+		Hidden: ks.Hidden, owned: ks.owned,
 	}
 }
 
@@ -119,6 +121,7 @@ func (ks *Keyspace) noteModules(old, it *Item) {
 	}
 	if was+now > 0 {
 		ks.ModuleKeys += now - was
+		ks.SeriesKeys += it.seriesKeys() - old.seriesKeys()
 		ks.labels.Update(it.Key(), old.labels(), it.labels())
 	}
 }
@@ -163,6 +166,7 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 	}
 	if old.Kind().InModule() {
 		ks.ModuleKeys--
+		ks.SeriesKeys -= old.seriesKeys()
 		ks.labels.Update(key, old.labels(), nil)
 	}
 	if ks.Watcher != nil {

@@ -387,6 +387,21 @@ func TestRevertWithThePermissionsOfTheManual(t *testing.T) {
 	expectLine(t, conn, "MGET a:1 a:2", "good,")
 }
 
+func TestRevertWatchesConsumerGroups(t *testing.T) {
+	t.Parallel()
+	n, conn := startArchived(t)
+	sendLine(t, conn, "XADD a:x 1 f v; XADD a:x 2 f v; XGROUP CREATE a:x g 0; XREADGROUP GROUP g c STREAMS a:x >")
+	expectLine(t, conn, "WATCH a:x; XACK a:x g 1; MULTI; SET plain 1; EXEC; EXISTS plain", "OK,1,OK,QUEUED,OK,1")
+	sendLine(t, conn, "CLIENT CAPA watch-groups; WATCH a:x; XACK a:x g 2; MULTI; SET whole 1; EXEC")
+	expectLine(t, conn, "EXISTS whole", "0")
+
+	sendLine(t, conn, "ACL SETUSER mender on >pw ~* +@all -client|capa")
+	revert := revertOf(t, n.RespAddr, func() { sendLine(t, conn, "XADD a:x 3 f v") })
+	operator.MustFail(t, "client|capa", append(revert, "--user", "mender", "--password", "pw")...)
+	operator.MustRun(t, revert...)
+	expectLine(t, conn, "XLEN a:x", "2")
+}
+
 func TestRevertNamesOnlyUsersWhoseRulesDiffer(t *testing.T) {
 	t.Parallel()
 	n, conn := startArchived(t)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/internal/dataset"
@@ -12,6 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/integration/internal/testnode"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
 // TestMigrate runs the same MIGRATE commands from Redis to Redoubt and the other way, and compares the replies.
@@ -88,6 +91,28 @@ func TestMigrate(t *testing.T) {
 		if d := talk.MustDo(t, redis, "DEBUG", "DIGEST-VALUE", name, "copy of "+name).Elems; d[0].Str != d[1].Str {
 			t.Errorf("%s comes back as something else", name)
 		}
+	}
+}
+
+// The target acknowledges a message at the source while it receives the stream, so the stream must come again.
+func TestMigrateUnderAConsumer(t *testing.T) {
+	t.Parallel()
+	addr := testnode.Start(t)
+	conn, consumer := talk.Dial(t, addr), talk.Dial(t, addr)
+	for _, line := range []string{"XADD x 1 f v", "XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >"} {
+		talk.SendAll(t, conn, strings.Fields(line))
+	}
+	var copies atomic.Int32
+	host, port, _ := net.SplitHostPort(resptest.Fake(t, func(call []string) string {
+		if strings.HasPrefix(call[0], "RESTORE") {
+			_, _ = consumer.Do("XACK", "x", "g", "1") // After a failure no second copy comes.
+			copies.Add(1)
+		}
+		return "+OK\r\n"
+	}))
+	testenv.Contains(t, talk.MustDo(t, conn, "MIGRATE", host, port, "x", "0", "20000").Str, "OK")
+	if left := talk.MustDo(t, conn, "EXISTS", "x").Int; copies.Load() != 2 || left != 0 {
+		t.Errorf("the target has got %d copies, and the source has %d", copies.Load(), left)
 	}
 }
 

@@ -245,7 +245,9 @@ func (b *Backend) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 func (b *Backend) WatchesHold(watches []command.Watch) bool { return b.machine.WatchesHold(watches) }
 
 func (b *Backend) Watch(db int, keys [][]byte) []command.Watch { return b.machine.Watch(db, keys, 0) }
-func (b *Backend) Time() time.Time                             { return b.clock() }
+
+func (b *Backend) WatchGroups(ws []command.Watch) { b.machine.WatchGroups(ws) }
+func (b *Backend) Time() time.Time                { return b.clock() }
 
 func (b *Backend) AdvanceTime() error {
 	_, err := b.apply(fsm.EntryTick, nil, nil)

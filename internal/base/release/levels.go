@@ -170,4 +170,8 @@ const (
 	LevelSparedVictims = Level130
 	// LevelMovedFunctions lets FUNCTION RESTORE REPLACE move a function from one library to another.
 	LevelMovedFunctions = Level130
+	// LevelGroupWatches lets a watch cover the consumer groups of a stream.
+	LevelGroupWatches = Level130
+	// LevelRulesBarShards keeps a cluster from adding its second shard while a rule of a time series crosses slots.
+	LevelRulesBarShards = Level130
 )

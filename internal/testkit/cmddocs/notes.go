@@ -22,7 +22,7 @@ var differences = map[string]string{
 	"bitop":                         "with DIFF, DIFF1, ANDOR and ONE of Redis 8.2",
 	"restore-asking":                "same as RESTORE, since slots migrate as a whole",
 	"asking":                        "no effect, since slots migrate as a whole",
-	"client|capa":                   "from Valkey 8",
+	"client|capa":                   "from Valkey 8; after `watch-groups`, WATCH also sees changes of consumer groups",
 	"cluster":                       "with several shards or `cluster-enabled yes`; the leader of each shard is a master",
 	"cluster|cancelslotmigrations":  ofValkeyMigration,
 	"cluster|getslotmigrations":     ofValkeyMigration + "; " + migrationStates + "; the sizes are 0",

@@ -37,6 +37,33 @@ func (s *Series) CanRestore(tx *engine.Tx, key []byte, r command.Reply) bool {
 	return true
 }
 
+// HasCrossingRule reports whether a rule is in force that shards would end. It walks over all keys of each database
+// that has a time series.
+func HasCrossingRule(state *engine.State) bool {
+	for db, ks := range state.DBs {
+		if ks.SeriesKeys == 0 {
+			continue
+		}
+		for it := range ks.Each {
+			if s := Of(it); s != nil && !it.Expired(state.Now) && s.crossesSlots(state, engine.DBKey{DB: db, Key: it.Key()}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *Series) crossesSlots(state *engine.State, at engine.DBKey) bool {
+	return slices.ContainsFunc(s.rules, func(u rule) bool {
+		it := state.At(engine.DBKey{DB: at.DB, Key: u.destination})
+		return Of(it).isFedBy(at.Key) && !it.Expired(state.Now) &&
+			slots.Of(store.UnsafeBytes(at.Key)) != slots.Of(store.UnsafeBytes(u.destination))
+	})
+}
+
+// isFedBy reports whether the series names a key as its source. It accepts a nil series.
+func (s *Series) isFedBy(key string) bool { return s != nil && s.source != nil && *s.source == key }
+
 // peek returns the item of a key that the call does not name, or nil. It counts neither as a hit nor as an access.
 func peek(tx *engine.Tx, key []byte) *store.Item {
 	tx.Spend(lookupSteps + len(key)/sketch.StepBytes)
@@ -56,7 +83,7 @@ func peekLinked(tx *engine.Tx, key []byte, other string) *store.Item {
 // destinationItem returns where a rule of the series at key writes, or nil if it is not in force.
 func (u *rule) destinationItem(tx *engine.Tx, key []byte) *store.Item {
 	it := peekLinked(tx, key, u.destination)
-	if d := Of(it); d == nil || d.source == nil || *d.source != string(key) {
+	if !Of(it).isFedBy(store.UnsafeString(key)) {
 		return nil
 	}
 	return it

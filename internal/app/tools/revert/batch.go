@@ -233,7 +233,11 @@ func (b batch) see(values []content.Value) error {
 	return nil
 }
 
+// watch WATCHes the keys. A plain WATCH overlooks XACK and XREADGROUP, which the revert would then undo unseen.
 func (b batch) watch(conn *respclient.Conn) error {
+	if err := pipeline(conn, [][]string{{"CLIENT", "CAPA", "watch-groups"}}); err != nil {
+		return err
+	}
 	for _, part := range b.byDatabase() {
 		if err := send(conn, part[0].DB, append([]string{"WATCH"}, part.names()...)); err != nil {
 			return err

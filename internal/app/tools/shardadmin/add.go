@@ -85,7 +85,8 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}
-	// The operator may have taken long to answer, and TS.INFO hides a rule across slots once there are shards.
+	// The operator may have taken long to answer. The cluster looks for rules across slots too, but only from
+	// release.LevelRulesBarShards on, and names none.
 	if first && !o.RiskSeriesRules {
 		if err := o.checkRules(ctx, clusterclient.FindShard(st, st.Self)); err != nil {
 			return "", err

@@ -35,7 +35,7 @@ func (o *Operation) checkRules(ctx context.Context, own *slots.ShardStatus) erro
 		return fmt.Errorf("nothing was changed: shards end the rules of time series that cross slots, and those could not "+
 			"be looked for: %w; --risk-series-rules goes on without", err)
 	case err != nil:
-		o.printf("Warning: rules of time series that cross slots will end, and could not be looked for: %v.", err)
+		o.printf("Warning: rules of time series that cross slots could not be looked for: %v.", err)
 	}
 	return ctx.Err()
 }

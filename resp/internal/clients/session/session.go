@@ -61,14 +61,22 @@ type State struct {
 	// Caching is set by CLIENT CACHING for the next command or transaction. CachesAll tracks every read of a
 	// transaction that changes its tracking options midway.
 	Caching, CachesAll bool
-	// ReadOnly is set by READONLY, and lets a follower serve reads that it would redirect. Redirects is set by CLIENT
-	// CAPA redirect.
-	ReadOnly, Redirects bool
+	// ReadOnly is set by READONLY, and lets a follower serve reads that it would redirect.
+	ReadOnly bool
+	Capa     Capabilities
 	// UsedKeys is set once the client has sent a command with keys. CrossSlotCounted is set from counting the current
 	// command until its end, because it may be checked several times.
 	UsedKeys, CrossSlotCounted bool
 	// Quit closes the connection once the replies have been sent.
 	Quit bool
+}
+
+// Capabilities are what a client has declared with CLIENT CAPA.
+type Capabilities struct {
+	// Redirect makes a follower send the client to the leader.
+	Redirect bool
+	// WatchGroups makes WATCH cover the consumer groups of streams.
+	WatchGroups bool
 }
 
 // Init begins a session.
@@ -122,7 +130,7 @@ func (s *Session) Publish(protocol int) {
 	sh := &s.Shared
 	sh.DB.Store(int64(s.DB))
 	sh.ReadOnly.Store(s.ReadOnly)
-	sh.Redirects.Store(s.Redirects)
+	sh.Redirects.Store(s.Capa.Redirect)
 	multi := int64(-1)
 	if s.Txn.Open {
 		multi = int64(len(s.Txn.Calls))

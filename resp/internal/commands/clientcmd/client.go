@@ -293,6 +293,8 @@ func (e Env) unblockHere(id int64, how uint32) int64 {
 
 // capa handles Valkey 8's CLIENT CAPA. It ignores unknown capabilities.
 func (e Env) capa(w *wire.Writer, args [][]byte) {
-	e.Session.Redirects = e.Session.Redirects || command.HasWord(args[2:], "redirect")
+	capa := &e.Session.Capa
+	capa.Redirect = capa.Redirect || command.HasWord(args[2:], "redirect")
+	capa.WatchGroups = capa.WatchGroups || command.HasWord(args[2:], "watch-groups")
 	w.Simple("OK")
 }

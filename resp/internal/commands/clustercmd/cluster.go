@@ -80,7 +80,7 @@ func inCluster(run commands.Handler[Env]) commands.Handler[Env] {
 // readOnly is READONLY and READWRITE. As in Valkey 8 they are also for clients that understand REDIRECT.
 func readOnly(on bool) commands.Handler[Env] {
 	return func(e Env, w *wire.Writer, _ [][]byte) {
-		if !e.Roles.ServesClusterClients() && !e.Session.Redirects {
+		if !e.Roles.ServesClusterClients() && !e.Session.Capa.Redirect {
 			w.Error(errNoCluster)
 			return
 		}

@@ -19,7 +19,7 @@ func TestOutsideClusterMode(t *testing.T) {
 	cmdtest.Run(t, Commands, e, `
 		CLUSTER HELP => -ERR This instance has cluster support disabled
 		READONLY => -ERR This instance has cluster support disabled`)
-	e.Session.Redirects = true
+	e.Session.Capa.Redirect = true
 	cmdtest.Run(t, Commands, e, `READONLY => +OK`)
 	if !e.Session.ReadOnly {
 		t.Error("the session is not read-only")

@@ -42,6 +42,7 @@ type Client interface {
 type Backend interface {
 	commands.Viewer
 	Watch(db int, keys [][]byte) []command.Watch
+	WatchGroups(watches []command.Watch)
 }
 
 // Commands is the family's table.
@@ -99,6 +100,7 @@ func (e Env) move(m *request) (errText string) {
 			e.Pauses.Begin(min(firstPause<<more, pauseMax), false)
 		}
 		watches := e.Backend.Watch(e.Session.DB, m.Keys) // before the values are read
+		e.Backend.WatchGroups(watches)
 		sent, watches, failure := e.dumpAll(m.Keys, watches)
 		switch {
 		case round > 0 && e.Router.IsRoutingError(failure):

@@ -23,6 +23,7 @@ func (n *node) ConfirmAndView(view func(command.ReadOptions) bool) error {
 
 func (n *node) IsRoutingError(text string) bool            { return strings.HasPrefix(text, "MOVED") }
 func (n *node) Watch(_ int, keys [][]byte) []command.Watch { return make([]command.Watch, len(keys)) }
+func (n *node) WatchGroups([]command.Watch)                {}
 
 func (n *node) View(_ []command.Call, _ command.ReadOptions, r command.Reply) bool {
 	if n.moved != "" {

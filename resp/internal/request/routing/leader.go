@@ -15,11 +15,11 @@ import (
 // redirect returns a follower's reply to a command that belongs on the leader, or "" if it can serve the command.
 func (r *Router) redirect(s *session.Session, spec *command.Spec, args [][]byte) string {
 	write := spec.Is(command.Write)
-	if !write && (s.ReadOnly || !r.roles.Cluster && !s.Redirects) || r.backend.Leading() {
+	if !write && (s.ReadOnly || !r.roles.Cluster && !s.Capa.Redirect) || r.backend.Leading() {
 		return ""
 	}
 	if write {
-		if r.roles.AcceptsWrites() && !s.Redirects {
+		if r.roles.AcceptsWrites() && !s.Capa.Redirect {
 			return ""
 		}
 		text := r.redirectWrite(s, spec, args)
@@ -33,7 +33,7 @@ func (r *Router) redirect(s *session.Session, spec *command.Spec, args [][]byte)
 	switch {
 	case !ok: // Keyless commands, such as SCAN and PUBLISH, run locally.
 		return ""
-	case readsFeed && !s.Redirects: // A follower's feed may be behind, but is never wrong.
+	case readsFeed && !s.Capa.Redirect: // A follower's feed may be behind, but is never wrong.
 		return ""
 	case r.roles.Cluster:
 		return r.movedToLeader(slots.Of(key))
@@ -50,14 +50,14 @@ func (r *Router) redirectWrite(s *session.Session, spec *command.Spec, args [][]
 		return role.ErrLoading
 	case elected: // It is about to serve, or has just begun to, so there is no other node to look for.
 		return role.ErrNoLeader
-	case r.roles.ClusterMode(), !s.Redirects && r.roles.RedirectsWrites():
+	case r.roles.ClusterMode(), !s.Capa.Redirect && r.roles.RedirectsWrites():
 		if call, ok := r.asFeedCall(spec, args); ok && r.backend.Sharded() {
 			return askText(call.slot, r.roles.LeaderAddr())
 		}
 		if key, ok := firstKey(spec, args); ok {
 			return r.movedToLeader(slots.Of(key))
 		}
-	case s.Redirects:
+	case s.Capa.Redirect:
 		return r.redirected()
 	}
 	return r.roles.UnlessJoining(command.ErrReadOnly)
