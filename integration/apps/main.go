@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -22,6 +23,8 @@ const (
 	// systemArgument makes this program run one system, in the directory that -dir names.
 	systemArgument = "run-one-system"
 	resultsFile    = "results.json"
+	// With fewer cores for each system, its nodes miss their timeouts, and one fault acts like the loss of a majority.
+	coresPerSystem = 2
 )
 
 func main() {
@@ -40,7 +43,7 @@ func main() {
 	}
 }
 
-// runAll runs the systems side by side, each in a process of its own, and judges their results.
+// runAll runs each system in a process of its own, as many at once as the cores allow, and judges their results.
 func runAll(args []string) error {
 	o, err := parseOptions(args)
 	if err != nil {
@@ -60,8 +63,13 @@ func runAll(args []string) error {
 	all := make([]results, len(o.systems))
 	errs := make([]error, len(o.systems))
 	var wg sync.WaitGroup
+	turns := make(chan struct{}, max(1, runtime.NumCPU()/coresPerSystem))
 	for i, name := range o.systems {
-		wg.Go(func() { all[i], errs[i] = launch(ctx, args, name, filepath.Join(o.dir, name)) })
+		turns <- struct{}{}
+		wg.Go(func() {
+			all[i], errs[i] = launch(ctx, args, name, filepath.Join(o.dir, name))
+			<-turns
+		})
 	}
 	wg.Wait()
 	printReport(os.Stdout, o, all)
