@@ -81,6 +81,8 @@ PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/netio/sockio
 PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/app/tools/clusteradmin
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
+# At full size, the router's model would take more than half an hour with the detector. So only its short tests get that.
+ROUTE = $(MODULE)/internal/app/proxy/route
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the
 # harness of the tests, and the tools that neither write, delete nor compare users' data.
@@ -217,7 +219,7 @@ unit-portable:
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run $(call marked,portable) ./resp
 
 race-servers:
-	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
+	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(filter-out $(if $(SHORT),,$(ROUTE)),$(RACED_PACKAGES))
 
 race-marked:
 	$(GO_RACE) -run $(call marked,race) $(PARTLY_RACED)
@@ -230,7 +232,7 @@ race-command-line:
 	$(GO_RACE) -skip $(call marked,race) ./cmd/redoubt -parallel 3
 
 race-others:
-	$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/app/tools/clusteradmin
+	$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/app/tools/clusteradmin $(ROUTE)
 
 # Tests leave cores idle. The compiler and the linters use them at the lowest priority, so that they delay no test.
 compile-race-when-idle:
@@ -274,7 +276,7 @@ unit: unit-plain ## unit tests with the race detector, fuzz seeds and simulated 
 	@$(MAKE) unit-race SHORT=$(SHORT)
 
 unit-plain:
-	$(GO_TEST) $(PLAIN)
+	$(GO_TEST) $(PLAIN) $(if $(SHORT),,$(ROUTE))
 
 test-arm64: SHORT :=
 test-arm64: test-deps ## the recorded log on an emulated arm64 processor
