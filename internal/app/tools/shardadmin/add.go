@@ -47,6 +47,7 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		return "", err
 	}
 	var chosen []*candidate
+	o.Plan.Shards = nil // The shards of a call that has failed must be chosen again.
 	for _, addr := range addrs {
 		c, err := newCandidate(addr, o.Options, defaultPassword)
 		if err == nil {
