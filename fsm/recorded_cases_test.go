@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/memory/evict"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -56,6 +57,8 @@ var recordedCases = []struct {
 	{"tentative scripts", recordTentativeScripts},
 	{"scripts that move data", recordMovingScripts},
 	{"a correction of log time", recordCorrection},
+	{"watches of consumer groups", recordGroupWatches},
+	{"a rule that bars shards", recordRuleAcrossSlots},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.
@@ -122,6 +125,31 @@ func recordInternalCalls(rec *logRecorder) {
 	watches := rec.m.Watch(0, words("n"), 0)
 	for range 2 { // The first transaction changes the key that the second watches.
 		rec.log(release.Level010, EntryCalls, command.AppendTxn(nil, watches, txn))
+	}
+}
+
+func recordGroupWatches(rec *logRecorder) {
+	rec.begin(LevelNewest)
+	rec.must("XADD x 1 f v")
+	rec.must("XGROUP CREATE x g 0")
+	rec.must("XREADGROUP GROUP g c STREAMS x >")
+	watches := rec.m.Watch(0, words("x"), 0)
+	rec.m.WatchGroups(watches)
+	for range 2 { // The first transaction changes the group that the second watches.
+		rec.log(release.LevelGroupWatches, EntryCalls, command.AppendTxn(nil, watches, []command.Call{callOf("XACK", "x", "g", "1")}))
+	}
+}
+
+func recordRuleAcrossSlots(rec *logRecorder) {
+	rec.begin(LevelNewest)
+	add, err := AppendSlots(nil, slots.Step{Op: slots.OpFound, Tentative: true})
+	testenv.Must(rec.t, err)
+	rec.must("TS.CREATE a")
+	rec.must("TS.CREATE b")
+	for _, line := range []string{"TS.CREATERULE a b AGGREGATION sum 10", "TS.DELETERULE a b"} {
+		rec.must(line)
+		rec.log(release.LevelRulesBarShards, EntrySlots, add)
+		rec.compare()
 	}
 }
 

@@ -90,8 +90,12 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // format-10 has the same files from the release with level 18, with settings that the cluster keeps in a snapshot of
 // version 13 and in the log.
 //
+// format-11 has the same files from the release with level 19, with pops that may still go back, and with a backup that
+// carries a user, settings and a feed.
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
-// and run go test ./integration/backup -run TestOldFormats -make-format N. Then compress the backup with gzip.
+// and run go test ./integration/backup -run TestOldFormats -make-format N. Then compress the backup with gzip, and
+// raise newestFormat.
 //
 //test:core
 func TestOldFormats(t *testing.T) {
@@ -165,13 +169,23 @@ func TestOldArchivesGoOn(t *testing.T) {
 	}
 }
 
+const newestFormat = 11
+
+// forFormatsFrom runs a subtest with the folder of the given format, and of each later one.
+func forFormatsFrom(t *testing.T, first int, check func(t *testing.T, dir string)) {
+	for n := first; n <= newestFormat; n++ {
+		format := fmt.Sprint("format-", n)
+		t.Run(format, func(t *testing.T) { check(t, filepath.Join("testdata", format)) })
+	}
+}
+
 // TestOldFeedsGoOn checks that a group of a released build's feed keeps its pending record and its position, and gets
-// the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
+// the writes after the upgrade. Backups carry no records of feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-4", "format-5", "format-6", "format-7", "format-8", "format-9", "format-10"} {
-		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
-	}
+	forFormatsFrom(t, 4, func(t *testing.T, dir string) {
+		checkFeedGoesOn(t, startFromDirectory(t, filepath.Join(dir, "data.tgz")))
+	})
 }
 
 func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
@@ -200,9 +214,7 @@ func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
 // Backups carry no records, so read.txt cannot check this.
 func TestOldRestoresGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-7", "format-8", "format-9", "format-10"} {
-		t.Run(format, func(t *testing.T) { checkRestoresGoOn(t, filepath.Join("testdata", format)) })
-	}
+	forFormatsFrom(t, 7, checkRestoresGoOn)
 }
 
 func checkRestoresGoOn(t *testing.T, dir string) {
@@ -223,11 +235,26 @@ func checkRestoresGoOn(t *testing.T, dir string) {
 	}
 }
 
-// TestOldSettingsGoOn checks that the settings which a released build has kept in its log still hold. Backups carry no
-// settings, so read.txt cannot check this.
+// TestOldSettingsGoOn checks that the settings which a released build has kept in its log still hold. The backup of
+// format-10 has no settings, so read.txt cannot check this.
 func TestOldSettingsGoOn(t *testing.T) {
 	t.Parallel()
-	c := startFromDirectory(t, "testdata/format-10/data.tgz")
+	forFormatsFrom(t, 10, func(t *testing.T, dir string) {
+		checkSettings(t, startFromDirectory(t, filepath.Join(dir, "data.tgz")))
+	})
+}
+
+func TestOldBackupsBringTheirConfiguration(t *testing.T) {
+	t.Parallel()
+	forFormatsFrom(t, 11, func(t *testing.T, dir string) {
+		c := startFromBackup(t, filepath.Join(dir, "backup.rdb.gz"))
+		checkSettings(t, c)
+		testenv.Contains(t, talk.FlatText(c.Do("ACL", "GETUSER", "reader")), "~text ~number", "+get")
+		testenv.Contains(t, talk.FlatText(c.Do("XINFO", "GROUPS", "__feed__:orders")), "copy")
+	})
+}
+
+func checkSettings(t *testing.T, c *testcluster.Cluster) {
 	c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
 	// The first change is in the snapshot, and the second in the log.
 	for name, want := range map[string]string{"lfu-log-factor": "7", "lfu-decay-time": "3"} {
@@ -313,7 +340,7 @@ func runScriptOnData(t *testing.T, file, addr string) {
 // startRecorded starts a node that has a zone, and whose entries are so small that the scripts' large writes are staged.
 func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
 	flags = append([]string{"--zone", "east", "--leader-zones", "east,west", "--raft-max-entry-bytes", "64kb"}, flags...)
-	flags = append(flags, "--script-max-steps", "200000000", "--initial-keep-settings", "yes")
+	flags = append(flags, "--script-max-steps", "200000000")
 	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags, StandalonePorts: true})
 }
 
