@@ -73,9 +73,11 @@ contents:
     expand: true
     dst: /usr/share/redoubt/
     file_info: {mode: 0644}
+  # Without a mode, nfpm would give the link that of whatever ../../redoubt is on the machine that builds.
   - src: ../../redoubt
     dst: /usr/share/doc/redoubt/manual
     type: symlink
+    file_info: {mode: 0777}
   - src: ${DIST}/man/
     expand: true
     dst: /usr/share/man/man1/
