@@ -81,7 +81,7 @@ PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/netio/sockio
 PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/app/tools/clusteradmin
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
-# At full size, the router's model would take more than half an hour with the detector. So only its short tests get that.
+# At full size, the router's model takes about half an hour or more with the race detector. So only its short tests use the detector.
 ROUTE = $(MODULE)/internal/app/proxy/route
 
 # Linking a package's tests takes about as long as running them. So make test leaves some packages to make check: the

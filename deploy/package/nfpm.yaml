@@ -73,7 +73,7 @@ contents:
     expand: true
     dst: /usr/share/redoubt/
     file_info: {mode: 0644}
-  # Without a mode, nfpm would give the link that of whatever ../../redoubt is on the machine that builds.
+  # Unless a mode is given, nfpm copies the mode of ../../redoubt on the machine that builds, if that path exists.
   - src: ../../redoubt
     dst: /usr/share/doc/redoubt/manual
     type: symlink

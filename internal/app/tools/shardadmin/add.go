@@ -87,7 +87,7 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		return "", err
 	}
 	// The operator may have taken long to answer. The cluster looks for rules across slots too, but only from
-	// release.LevelRulesBarShards on, and names none.
+	// release.LevelRulesBarShards on, and its refusal names no rule.
 	if first && !o.RiskSeriesRules {
 		if err := o.checkRules(ctx, clusterclient.FindShard(st, st.Self)); err != nil {
 			return "", err
