@@ -213,6 +213,8 @@ func buildPackage(t *testing.T) string {
 		switch {
 		case kind == "dir":
 			script += fmt.Sprintf("install -d -m %s $1/root%s\n", mode, to)
+		case kind == "symlink":
+			script += fmt.Sprintf("mkdir -p $1/root%s; ln -s %s $1/root%s\n", filepath.Dir(to), from, to)
 		case to == "/usr/bin/redoubt":
 			script += fmt.Sprintf("install -D -m %s $2 $1/root%s\n", mode, to)
 		case !strings.HasPrefix(from, "${DIST}"):
