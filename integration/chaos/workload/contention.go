@@ -57,6 +57,7 @@ func (w *contention) operate(c *client, number int) []check.ContentionOp {
 		op.Value = w.value.Add(1)
 		words = []string{"RPUSH", key, strconv.FormatInt(op.Value, 10)}
 	default:
+		op.Revocable = true
 		words = []string{"LPOP", key}
 	}
 	var reply respclient.Value

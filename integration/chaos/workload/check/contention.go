@@ -32,6 +32,8 @@ type ContentionOp struct {
 	Value   int64
 	// InVain is set for an acknowledged Claim that has found a value, and an acknowledged Take that has found none.
 	InVain bool
+	// Revocable is set for a Take whose value goes back if the reply reaches nobody, as that of LPOP does.
+	Revocable bool
 	Span
 }
 
@@ -72,6 +74,9 @@ func Contention(key string, ops []ContentionOp, limit time.Duration) Verdict {
 //
 // For example, a client claims a lock, a Take gets no reply, and another client claims the lock. The second Claim
 // spends the credit of the Take. A third successful Claim would be a violation.
+//
+// A value that a revocable Take has removed in that way may come back once (docs/adr/0017). The model returns such a
+// value when a reply has it.
 func contentionHistory(ops []ContentionOp) (history []porcupine.Operation) {
 	seenAt := firstSightings(ops)
 	for _, op := range ops {
@@ -110,6 +115,9 @@ const anonymous = -1
 type contentionState struct {
 	values      []int64
 	adds, takes int
+	// revocable says that the key's Takes are. away then has the values on which their credits were spent.
+	revocable bool
+	away      []int64
 }
 
 var contentionModel = porcupine.Model{
@@ -121,7 +129,7 @@ var contentionModel = porcupine.Model{
 	},
 	Equal: func(a, b any) bool {
 		x, y := a.(contentionState), b.(contentionState)
-		return x.adds == y.adds && x.takes == y.takes && slices.Equal(x.values, y.values)
+		return x.adds == y.adds && x.takes == y.takes && slices.Equal(x.values, y.values) && slices.Equal(x.away, y.away)
 	},
 }
 
@@ -130,6 +138,7 @@ func (s *contentionState) apply(o *ContentionOp) (explains bool) {
 	switch {
 	case o.Outcome == Unknown && o.Kind == Take:
 		s.takes++
+		s.revocable = o.Revocable
 	case o.Outcome == Unknown:
 		s.adds++
 	case o.Kind == Push:
@@ -159,6 +168,9 @@ func (s *contentionState) fill() bool {
 
 // drop removes the first n values, and reports whether the credits allow that.
 func (s *contentionState) drop(n int) bool {
+	if s.revocable && n > 0 {
+		s.away = slices.Concat(s.away, s.values[:n])
+	}
 	s.values = s.values[n:]
 	s.takes -= n
 	return s.takes >= 0
@@ -167,6 +179,9 @@ func (s *contentionState) drop(n int) bool {
 // find reports whether a value can be the first, and removes the values in front of it. If take is set, find removes
 // the value too.
 func (s *contentionState) find(value int64, take bool) bool {
+	if i := slices.Index(s.away, value); i >= 0 {
+		s.away, s.values = slices.Concat(s.away[:i], s.away[i+1:]), append([]int64{value}, s.values...)
+	}
 	place := slices.Index(s.values, value)
 	if place < 0 || !s.drop(place) {
 		return false

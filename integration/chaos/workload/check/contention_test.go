@@ -17,6 +17,7 @@ func TestContention(t *testing.T) {
 	inVain := func(kind ContentionKind, from, to int64) ContentionOp {
 		return ContentionOp{Kind: kind, Outcome: Acked, InVain: true, Span: span(from, to)}
 	}
+	lostPop := ContentionOp{Kind: Take, Outcome: Unknown, Revocable: true, Span: span(3, 4)}
 	for _, tc := range []struct {
 		name  string
 		legal bool
@@ -33,6 +34,19 @@ func TestContention(t *testing.T) {
 		{"a poll beside the push", true, []ContentionOp{did(Push, 1, 1, 4, Acked), inVain(Take, 2, 3)}},
 		{"a pop in doubt has the job", true, []ContentionOp{
 			did(Push, 1, 1, 2, Acked), did(Take, 0, 3, 4, Unknown), inVain(Take, 5, 6),
+		}},
+		{"a pop in doubt puts the job back", true, []ContentionOp{
+			did(Push, 1, 1, 2, Acked), lostPop, inVain(Take, 5, 6), did(Push, 2, 7, 8, Acked),
+			did(Peek, 1, 9, 10, Acked), did(Take, 1, 11, 12, Acked), did(Take, 2, 13, 14, Acked),
+		}},
+		{"a job is put back twice", false, []ContentionOp{
+			did(Push, 1, 1, 2, Acked), lostPop, inVain(Take, 5, 6), did(Take, 1, 7, 8, Acked), did(Take, 1, 9, 10, Acked),
+		}},
+		{"a job that is back is missed", false, []ContentionOp{
+			did(Push, 1, 1, 2, Acked), lostPop, inVain(Take, 5, 6), did(Peek, 1, 7, 8, Acked), inVain(Take, 9, 10),
+		}},
+		{"a released lock comes back", false, []ContentionOp{
+			did(Claim, 1, 1, 2, Acked), did(Take, 0, 3, 4, Unknown), did(Peek, 0, 5, 6, Acked), did(Peek, 1, 7, 8, Acked),
 		}},
 		{"a refused pop has the job", false, []ContentionOp{
 			did(Push, 1, 1, 2, Acked), did(Take, 0, 3, 4, Refused), inVain(Take, 5, 6),
