@@ -37,7 +37,7 @@ func (n *Node) awaitCommittedRoom() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), n.forwardTimeout())
 	defer cancel()
-	_ = n.WaitApplied(ctx, n.visibleIndex()) // After an error the writes are judged by the state that there is.
+	_ = n.WaitApplied(ctx, n.VisibleIndex()) // After an error the writes are judged by the state that there is.
 }
 
 // AwaitEviction returns once the data fit the memory limit, or after a second.

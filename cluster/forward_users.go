@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
+	"encoding/json"
 	"math"
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/writes/forward"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/release"
@@ -59,6 +62,35 @@ func (n *Node) awaitUsers(entry *inflightEntry, index uint64) bool {
 	case <-time.After(usersWait):
 	}
 	return false
+}
+
+// AwaitLeader returns nil once the leader has applied a committed index. A follower can apply an entry long before its
+// leader does. Any later leader applies the entry before it serves.
+func (n *Node) AwaitLeader(ctx context.Context, index uint64) error {
+	for !n.Leading() {
+		if n.askLeaderForApplied(ctx) >= index {
+			return nil
+		}
+		if !n.life.Sleep(ctx, forward.Retry) {
+			return command.ErrReadTimeout
+		}
+	}
+	return n.WaitApplied(ctx, index)
+}
+
+// askLeaderForApplied returns the leader's applied index, or 0 if no leader answers.
+func (n *Node) askLeaderForApplied(ctx context.Context) uint64 {
+	leader, known := n.rpc.Leader()
+	if !known {
+		return 0
+	}
+	// A probe would tell only what Raft has handed to the state machine.
+	var st NodeStatus
+	body, err := n.rpc.CallLeader(ctx, leader, peerrpc.MethodStatus, nil)
+	if err != nil || json.Unmarshal(body, &st) != nil {
+		return 0
+	}
+	return st.AppliedIndex
 }
 
 func (n *Node) handleForwardChecked(from transport.Identity, body []byte) ([]byte, error) {

@@ -88,7 +88,7 @@ func (h dataHost) SetRetention(trailing, threshold uint64) error {
 
 func (h dataHost) CatchUp() error {
 	if l := h.serving.Load(); l != nil {
-		_ = h.awaitApplied(l, h.visibleIndex()) // after losing leadership, export as a follower
+		_ = h.awaitApplied(l, h.VisibleIndex()) // after losing leadership, export as a follower
 	}
 	// A node whose log has failed may have the only copy of the data in its memory, so only a torn state is refused.
 	if err := h.applier.tornErr(); err != nil {

@@ -60,7 +60,7 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() || n.mustLogMessages() {
 		return false
 	}
-	visible := n.visibleIndex()
+	visible := n.VisibleIndex()
 	var members []transport.Target
 	for s := range api.Others(n.view.Servers(), n.cfg.NodeID) {
 		if seen, _ := n.probes.Get(string(s.ID)); seen.RoundTrip() >= audience.Patience {

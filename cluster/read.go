@@ -19,7 +19,7 @@ func (n *Node) ConfirmRead() error {
 	if l == nil {
 		return command.ErrNotLeader
 	}
-	index := n.visibleIndex()
+	index := n.VisibleIndex()
 	if err := n.readIndex.Confirm(l.id()); err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 		done(command.ErrNotLeader)
 		return
 	}
-	index := n.visibleIndex()
+	index := n.VisibleIndex()
 	n.readIndex.Join(l.id(), func(err error) {
 		if err != nil {
 			done(err)
@@ -92,7 +92,7 @@ func (n *Node) ConfirmLease() error {
 	if l == nil {
 		return command.ErrNotLeader
 	}
-	index := n.visibleIndex()
+	index := n.VisibleIndex()
 	if !n.hasLease(l) {
 		return n.ConfirmRead()
 	}
@@ -105,7 +105,7 @@ func (n *Node) LeaseHolds() bool {
 	if l == nil {
 		return false
 	}
-	index := n.visibleIndex()
+	index := n.VisibleIndex()
 	return n.hasLease(l) && n.applier.index() >= index
 }
 

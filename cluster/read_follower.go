@@ -62,7 +62,7 @@ func (n *Node) handleReadIndex(peer transport.Identity, confirmation []byte) ([]
 			return nil, err
 		}
 	}
-	index := n.visibleIndex()
+	index := n.VisibleIndex()
 	n.notifyCommit(peer.NodeID)
 	n.voucher().Repeat(l.id(), peer.NodeID)
 	// The follower has read its term after the read had arrived. If the two are a majority, that is a whole round.

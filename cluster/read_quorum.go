@@ -36,7 +36,7 @@ func (m quorumMember) quorumOf(l *leaderTerm) *link.ReadQuorum {
 
 func (m quorumMember) PrepareRead(digest uint64, done func(error)) {
 	l := m.n.serving.Load()
-	index := m.n.visibleIndex()
+	index := m.n.VisibleIndex()
 	if q := m.quorumOf(l); q == nil || q.Digest() != digest {
 		done(command.ErrNotConfirmed)
 		return

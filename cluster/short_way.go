@@ -34,9 +34,9 @@ func (h vouchHost) SendVouch(follower string, term, index uint64) {
 	h.replication.Vouch(follower, term, index)
 }
 
-// visibleIndex returns the highest index that any node can have shown to a client. It is ahead of the commit index
+// VisibleIndex returns the highest index that any node can have shown to a client. It is ahead of the commit index
 // while a vouched entry awaits its acknowledgement.
-func (n *Node) visibleIndex() uint64 {
+func (n *Node) VisibleIndex() uint64 {
 	index := n.commitIndex()
 	if l := n.serving.Load(); l != nil {
 		index = max(index, n.voucher().Index(l.term))

@@ -116,6 +116,7 @@ var moves = []move{
 	{name: passwordMove + "cut-off", make: ifKept(missedChange{}.make), roles: anyNode},
 	{name: passwordMove + "stall", make: ifKept(missedChange{stalls: true}.make), roles: another},
 	{name: passwordMove + "stall-and-lead", make: ifKept(missedChange{stalls: true, leads: true}.make), roles: another},
+	{name: passwordMove + "overtake", make: ifKept((*world).overtakeLeader), roles: another},
 	{name: passwordMove + "restart", make: ifKept((*world).restartOutOfReach), roles: both},
 	{name: passwordMove + "edit", make: ifKept((*world).editPassword), roles: both},
 	{name: passwordMove + "stale-files", make: ifKept((*world).restoreStaleFiles), roles: theFirst},

@@ -73,17 +73,51 @@ func (o missedChange) make(w *world, m *machine) {
 		return
 	}
 	time.Sleep(delayMin)
-	for _, addr := range []string{m.respAddr(), m.standaloneAddr(), m.httpAPIAddr()} {
-		for a := range aims {
-			w.running.Go(w.newIntruder(m, addr, old, a).run)
-		}
-	}
+	w.intrudeWithAllAims(m, old)
 	if o.leads {
 		w.running.Go(func() { w.perform(cluster.OpTransfer, m) })
 		time.Sleep(pollPeriod)
 		return
 	}
 	time.Sleep(3 * intruderPeriod)
+}
+
+func (w *world) intrudeWithAllAims(m *machine, password string) {
+	for _, addr := range []string{m.respAddr(), m.standaloneAddr(), m.httpAPIAddr()} {
+		for a := range aims {
+			w.running.Go(w.newIntruder(m, addr, password, a).run)
+		}
+	}
+}
+
+// overtakeLeader changes the password at a follower while the leader applies nothing. The follower shows the change, so
+// intruders must get nothing from the leader. The follower must not acknowledge the change meanwhile.
+func (w *world) overtakeLeader(m *machine) {
+	defer w.holdTuner()()
+	old := w.rotate(m.shard)
+	time.Sleep(pollPeriod)
+	lead, shards := w.leader(m.shard), w.shards
+	if lead == nil || lead == m || m.settings["witness"] == "yes" {
+		return
+	}
+	p, n := w.processOf(lead), w.nodeOf(lead)
+	if p == nil || n == nil {
+		return
+	}
+	defer w.allowCatchingUp(m.shard)
+	p.stalled.Store(true)
+	defer p.stalled.Store(false)
+	time.Sleep(pollPeriod) // An entry that is being applied gets through.
+	w.running.Go(func() {
+		if w.setPasswordAt(m, m.respAddr(), byACL, shards) && p.stalled.Load() && n.Leading() {
+			w.violatef("a change of users is acknowledged early: %s has not applied it", lead)
+		}
+	})
+	time.Sleep(intruderPeriod)
+	w.readSettings(m)
+	time.Sleep(delayMin)
+	w.intrudeWithAllAims(lead, old)
+	time.Sleep(intruderPeriod)
 }
 
 // restartOutOfReach restarts a node that cannot learn from the others what its snapshot lacks. It has seen the change

@@ -31,6 +31,10 @@ func TestLaggingFollowerForwardsNoIntrudersWrite(t *testing.T) {
 	runGuarded(t, "chart/false/password-stall:follower/false/0/false/1/1")
 }
 
+func TestLaggingLeaderLogsNoIntrudersWrite(t *testing.T) {
+	runGuarded(t, "chart/false/password-overtake:follower/false/0/false/1/1")
+}
+
 // These followers forward no writes.
 func TestLaggingFollowerRelaysNoIntrudersMessage(t *testing.T) {
 	runGuarded(t, "grown/false/password-stall:follower/false/0/false/1/1")

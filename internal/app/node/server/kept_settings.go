@@ -100,6 +100,12 @@ func (c usersCluster) AwaitsShards() bool {
 	return table != nil && table.Starting
 }
 
+func (c usersCluster) VisibleIndex() uint64 { return c.s.node.VisibleIndex() }
+
+func (c usersCluster) AwaitLeader(ctx context.Context, index uint64) error {
+	return c.s.node.AwaitLeader(ctx, index)
+}
+
 func (c usersCluster) ChangeInAllShards(ctx context.Context, calls [][][]byte) (bool, string, callnotes.Position) {
 	return c.s.shards.ChangeAccess(ctx, calls)
 }

@@ -18,7 +18,7 @@ import (
 //
 // Closing the connection is not enough, because the node may apply the change and later entries in one go. So a read, a
 // write and a push each ask CameTooLate themselves. A follower also holds a write back until the trial has ended, since
-// the leader does not know who sent it.
+// the leader does not know who sent it. The leader holds a write back until it has applied what followers may have.
 
 // logins numbers the rounds of catching up.
 type logins struct {
@@ -49,9 +49,22 @@ func (r *Registry) isOnTrial(login *session.Login) bool {
 	return login != nil && login.Round > r.logins.confirmed.Load()
 }
 
-// MustConfirm reports whether ConfirmSender would wait. A leader has applied all that was acknowledged, so it need not.
+// MustConfirm reports whether ConfirmSender would wait.
 func (r *Registry) MustConfirm(s *session.Session) bool {
-	return r.isOnTrial(s.Shared.Who.Login.Load()) && !r.backend.Leading()
+	return r.isOnTrial(s.Shared.Who.Login.Load()) && !r.leadsWithoutLag()
+}
+
+func (r *Registry) leadsWithoutLag() bool {
+	return r.backend.Leading() && r.cluster.VisibleIndex() <= r.backend.AppliedIndex()
+}
+
+// catchUpOnce is one attempt to apply all that any member had applied before the call. The leader needs no round for
+// that, because a leader that has been deposed commits no write.
+func (r *Registry) catchUpOnce(ctx context.Context) bool {
+	if r.backend.Leading() {
+		return r.cluster.AwaitLeader(ctx, r.cluster.VisibleIndex()) == nil
+	}
+	return r.ConfirmLogins(ctx)
 }
 
 // CameTooLate reports whether the users have refused a session's login during its trial. Any goroutine may call it.
@@ -66,13 +79,12 @@ func (r *Registry) CameTooLate(s *session.Session) bool {
 }
 
 // ConfirmSender returns nil if a session's command may be passed to a leader, and otherwise the reason for refusing it.
-// A follower tries to end the trial of the login, for as long as a command waits for an election. Any goroutine may
-// call it.
+// The node tries to catch up for as long as a command waits for an election. Any goroutine may call it.
 func (r *Registry) ConfirmSender(ctx context.Context, s *session.Session) error {
 	if r.MustConfirm(s) {
 		ctx, cancel := context.WithTimeout(ctx, role.LeaderWaitTimeout)
 		defer cancel()
-		for r.MustConfirm(s) && !r.ConfirmLogins(ctx) {
+		for r.MustConfirm(s) && !r.catchUpOnce(ctx) {
 			if !tick.Sleep(ctx, role.LeaderRetry) {
 				return command.ErrLeaderUnknown
 			}

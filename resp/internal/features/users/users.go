@@ -5,6 +5,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"log/slog"
@@ -35,6 +36,7 @@ type Backend interface {
 	Leading() bool
 	Loading() bool
 	Level() uint32
+	AppliedIndex() uint64
 	ConfirmFollowerRead(ctx context.Context) error
 	LinkUp() (up bool, ago time.Duration)
 	Propose(p ...*command.Proposal)
@@ -65,6 +67,10 @@ type Cluster interface {
 	OthersMayHavePassword(ctx context.Context) bool
 	// AwaitsShards reports whether the node's shard has just started, and has yet to hear of changes in the others.
 	AwaitsShards() bool
+	// VisibleIndex returns, on the leader, the highest index that any member can have applied.
+	VisibleIndex() uint64
+	// AwaitLeader returns nil once the leader, which may be this node, has applied an index.
+	AwaitLeader(ctx context.Context, index uint64) error
 	// ChangeInAllShards applies calls in the shards that have the same users. If there are no such shards it does
 	// nothing, and handled is false.
 	ChangeInAllShards(ctx context.Context, calls [][][]byte) (handled bool, errText string, at callnotes.Position)
@@ -191,8 +197,8 @@ func (r *Registry) Watch(ctx context.Context, enforce func()) {
 // usersTimeout bounds the wait for the leader to change users.
 const usersTimeout = 5 * time.Second
 
-// Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
-// says why the change failed or has an unknown outcome.
+// Propose applies the calls atomically, through the leader, and waits until that and this node have applied them.
+// errText says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, at callnotes.Position) {
 	return r.ProposeBy(ctx, func(p *command.Proposal) {
 		if r.backend.Leading() {
@@ -239,7 +245,21 @@ func (r *Registry) ProposeBy(
 	if p.Outcome != command.Applied {
 		return writes.OutcomeText(p.Outcome, p.Err), at
 	}
-	return v.Err, audit.PositionOf(p, 1)
+	return cmp.Or(v.Err, r.awaitLeader(ctx, p.Index)), audit.PositionOf(p, 1)
+}
+
+const errLeaderLags = "UNKNOWN the change is in the log, but the leader has not confirmed that it goes by the change yet"
+
+// awaitLeader must precede the reply to a change, because the leader checks all writes against the users that it has
+// applied, and a follower can be ahead of the leader.
+func (r *Registry) awaitLeader(ctx context.Context, index uint64) (errText string) {
+	// The change may end the caller's connection, and with that ctx.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), usersTimeout)
+	defer cancel()
+	if r.cluster != nil && r.cluster.AwaitLeader(ctx, index) != nil {
+		return errLeaderLags
+	}
+	return ""
 }
 
 // levelError is acl.LevelError for the first of the calls that has one.
