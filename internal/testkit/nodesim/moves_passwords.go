@@ -97,7 +97,7 @@ func (w *world) overtakeLeader(m *machine) {
 	old := w.rotate(m.shard)
 	time.Sleep(pollPeriod)
 	lead, shards := w.leader(m.shard), w.shards
-	if lead == nil || lead == m || m.settings["witness"] == "yes" {
+	if lead == nil || lead == m || m.settings["witness"] == "yes" || w.isReplica(m) {
 		return
 	}
 	p, n := w.processOf(lead), w.nodeOf(lead)
@@ -109,7 +109,7 @@ func (w *world) overtakeLeader(m *machine) {
 	defer p.stalled.Store(false)
 	time.Sleep(pollPeriod) // An entry that is being applied gets through.
 	w.running.Go(func() {
-		if w.setPasswordAt(m, m.respAddr(), byACL, shards) && p.stalled.Load() && n.Leading() {
+		if w.setPasswordAt(m, m.respAddr(), byConfig, shards) && p.stalled.Load() && n.Leading() {
 			w.violatef("a change of users is acknowledged early: %s has not applied it", lead)
 		}
 	})
