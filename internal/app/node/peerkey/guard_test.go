@@ -159,6 +159,32 @@ func TestNodesOfDifferentUsersExchangeTheirKeys(t *testing.T) {
 	}
 }
 
+// reader is a node whose peers have all proved its key.
+type reader struct{ *stranger }
+
+func (r reader) Go(to transport.Target, method byte, req []byte, end time.Time, done func([]byte, transport.Identity, error)) {
+	r.stranger.Go(to, method, req, end, func(resp []byte, peer transport.Identity, err error) {
+		peer.ProvedKey = true
+		done(resp, peer, err)
+	})
+}
+
+// Root can read the files of a user, who cannot read those of root. A connection keeps what its handshake has found, so
+// only one of the two nodes may see that a proof is missing.
+func TestKeysAreExchangedIfOnlyOneNodeLacksAProof(t *testing.T) {
+	guards := map[string]*Guard{}
+	root := &stranger{node{others: []string{"user"}}, "root", guards, ""}
+	user := reader{&stranger{node{others: []string{"root"}}, "user", guards, ""}}
+	guards["root"], guards["user"] = root.start(t, t.TempDir()), user.start(t, t.TempDir())
+	for range 3 {
+		testenv.Must(t, guards["root"].decide(t.Context(), root))
+		testenv.Must(t, guards["user"].decide(t.Context(), user))
+	}
+	if !root.required || !user.required {
+		t.Errorf("the port of root is closed: %v, and that of the user: %v", root.required, user.required)
+	}
+}
+
 func TestJoiningNodeFollowsItsMember(t *testing.T) {
 	for _, admitsAll := range []bool{false, true} {
 		g := (&node{open: true, rollback: true, admitsAll: admitsAll}).start(t, t.TempDir())
