@@ -32,7 +32,7 @@ func TestRepliesHaveNoGap(t *testing.T) {
 		commands, want string
 		closing        bool
 	}{
-		{"DBSIZE, INCR n", "closed", false},
+		{"KEYS k, INCR n", "closed", false},
 		{"DBSIZE, INCR n", "0 1", true},
 		{"DBSIZE", "0", true},
 	} {
