@@ -337,8 +337,8 @@ func TestBaseIsReadJustBeforeItsPredecessorGoes(t *testing.T) {
 			return nil
 		})
 		w.lead(n)
-		write(n, 3*time.Minute)
-		if removed.Load() < 5 {
+		write(n, 6*time.Minute) // The scrub reads some of the bases by chance, so it takes many to show an unread one.
+		if removed.Load() < 12 {
 			w.Errorf("%d bases were removed", removed.Load())
 		}
 	})
