@@ -1,9 +1,6 @@
 package life
 
-import (
-	"math/rand/v2"
-	"time"
-)
+import "math/rand/v2"
 
 // A dimension has the values that one fact can take, besides the zero value.
 type dimension []func(*Facts)
@@ -69,101 +66,66 @@ func hearsLeader(listing Listing) func(*Facts) {
 
 // The dimensions of the settings.
 var (
-	named    = either(namesOthers, func(f *Facts) { namesOthers(f); f.Settings.Replica = true })
-	founding = either(
-		func(f *Facts) { f.Settings.Bootstrap = true },
-		func(f *Facts) { f.Settings.Expect = 1 },
-		func(f *Facts) { f.Settings.Expect = 3 },
-	)
-	force    = either(func(f *Facts) { f.Settings.Force = true })
-	witness  = either(func(f *Facts) { f.Settings.Witness = true })
-	oldCopy  = either(func(f *Facts) { f.Settings.OldCopy, f.Raft.AwaitsOthers, f.Raft.Behind = true, true, true })
-	rejoin   = either(func(f *Facts) { f.Settings.Rejoin = true })
-	sized    = either(func(f *Facts) { f.Settings.Size = 3 })
-	standsIn = either(func(f *Facts) { f.Settings.StandsIn = true })
+	named    = either(namesOthers, isReplica)
+	founding = either(hasBootstrap, expectsOne, expectsThree)
+	force    = either(isForced)
+	witness  = either(isWitness)
+	oldCopy  = either(isOldCopy)
+	rejoin   = either(hasRejoin)
+	sized    = either(hasSize)
+	standsIn = either(isStandIn)
 )
 
 // The dimensions of the directory and of the memory.
 var (
-	contents = either(func(f *Facts) { f.Directory.Contents = Unused }, func(f *Facts) { f.Directory.Contents = Used })
-	unused   = either(
-		func(f *Facts) { f.Directory.Contents = Unused },
-		func(f *Facts) { f.Directory.Contents, f.Directory.Written = Unused, true },
-	)
-	former = either(
-		func(f *Facts) { f.Directory.FormerPath, f.Directory.Former = "before-rejoin", Unused },
-		func(f *Facts) { f.Directory.FormerPath, f.Directory.Former = "before-rejoin", Used },
-	)
-	faults = either(
+	contents = either(func(f *Facts) { f.Directory.Contents = Unused }, isUsed)
+	unused   = either(isUnused, isWritten)
+	former   = either(hasUnusedFormer, hasUsedFormer)
+	faults   = either(
 		func(f *Facts) { f.Directory.Fault = HalfSetAside }, func(f *Facts) { f.Directory.Fault = LeavesUnused },
 		func(f *Facts) { f.Directory.Fault = LeavesRemoved }, func(f *Facts) { f.Directory.Fault = NewServerID },
 		func(f *Facts) { f.Directory.Fault = Renamed }, func(f *Facts) { f.Directory.Fault = Unusable },
 	)
-	proofs = either(
-		func(f *Facts) { f.Directory.Proof = Unproven }, func(f *Facts) { f.Directory.Proof = Proven },
-		func(f *Facts) { f.Directory.Proof = Doubted },
-	)
-	noRoom   = either(func(f *Facts) { f.Directory.NoRoom = "the disk is full" })
-	calledBy = either(
-		func(f *Facts) { f.Directory.CalledBy = "node n9 of cluster old" },
-		func(f *Facts) { // A used directory has no such mark, and an unused one is then held whatever its settings are.
-			if f.Directory.Contents != Used {
-				f.Directory.CalledBy, f.Directory.Marked = "according to a file, cluster old", true
-			}
-		},
-	)
-	copyOf     = either(func(f *Facts) { f.Directory.CopyOf = "n1 runs elsewhere" })
-	met        = either(func(f *Facts) { f.Directory.BesideSuccessor = true })
-	lastRan    = either(func(f *Facts) { f.Memory.Address = elsewhere }, func(f *Facts) { f.Memory.Address = Address{} })
-	remembered = either(
-		func(f *Facts) { f.Memory.Original = "n1:2" }, func(f *Facts) { f.Memory.OutgrownAt = "n2:2" },
-		func(f *Facts) { f.Memory.Removed = true }, func(f *Facts) { f.Memory.Shunned = []Digest{1} },
-	)
-	wasDenied = either(func(f *Facts) { f.Memory.DeniedBy = "n3:2" })
+	proofs     = either(unproven, proven, doubted)
+	noRoom     = either(diskIsFull)
+	calledBy   = either(isCalled, findsMark)
+	copyOf     = either(refusedAsCopy)
+	met        = either(besideSuccessor)
+	lastRan    = either(ranElsewhere, forgotAddress)
+	remembered = either(remembersOriginal, wasOutgrown, wasRemoved, shuns)
+	wasDenied  = either(remembersDenial)
 )
 
 // The dimensions of Raft, of the joins and of time.
 var (
-	held       = either(func(f *Facts) { f.Raft.Held = StartsHeld(f) }, func(f *Facts) { f.Raft.Withdrawn = true })
-	leadership = either(func(f *Facts) { f.Raft.Led = true }, func(f *Facts) { f.Raft.Leaderless = time.Hour })
-	removed    = either(func(f *Facts) { f.Raft.Removed = true })
-	loading    = either(func(f *Facts) { f.Raft.Loading = true }, func(f *Facts) { f.Raft.Behind = false })
-	relisted   = either(func(f *Facts) { f.Raft.OtherServerID = "n1" })
-	joined     = either(
-		func(f *Facts) { f.Join = Join{Tried: true, Failure: "refused"} },
-		func(f *Facts) { f.Join = Join{Tried: true, Accepted: true} },
-		func(f *Facts) { f.Join = Join{Tried: true, Accepted: true, Since: time.Hour} },
-	)
-	replacedSelf = either(func(f *Facts) { f.Join.ReplacedSelf = true })
-	listened     = either(func(f *Facts) { f.Listened = listenAlone }, func(f *Facts) { f.Listened = time.Hour })
+	held         = either(func(f *Facts) { f.Raft.Held = StartsHeld(f) }, func(f *Facts) { f.Raft.Withdrawn = true })
+	leadership   = either(isLed, lacksLeader)
+	removed      = either(func(f *Facts) { f.Raft.Removed = true })
+	loading      = either(isLoading, caughtUp)
+	relisted     = either(hasOtherID)
+	joined       = either(failedToJoin, justAccepted, acceptedLongAgo)
+	replacedSelf = either(hasReplacedSelf)
+	listened     = either(func(f *Facts) { f.Listened = listenAlone }, listenedLong)
 )
 
 // The dimensions of the answers. unasked must be the last of them.
 var (
-	silence = either(
-		func(f *Facts) { f.Others.Silent, f.Others.Failure = []string{"n3:2"}, "no route" },
-		func(f *Facts) {
-			f.Others.Silent, f.Others.Strangers, f.Others.Failure = []string{"n3:2"}, []string{"n3:2"}, "no route"
-		},
-		func(f *Facts) {
-			f.Others.Silent, f.Others.Failure, f.Others.DeniedBy = []string{"n3:2"}, "WRONGPASS", "n3:2"
-		},
-	)
+	silence = either(silentMember, silentStranger, refusedLogin)
 	leaders = either(
-		func(f *Facts) { f.Others.Cluster = "n2:2" },
+		hearsCluster,
 		hearsLeader(Unlisted), hearsLeader(Lost), hearsLeader(LostStandby), hearsLeader(Runs),
-		func(f *Facts) { hearsLeader(Unlisted)(f); f.Others.Leader.Behind = true },
-		func(f *Facts) { f.Others.Cluster, f.Others.Leader = "n2:2", Leader{Addr: "n2:2", ClusterID: "theirs"} },
+		hearsLeaderBehind,
+		hearsForeignLeader,
 	)
-	anyCluster = either(func(f *Facts) { f.Others.Cluster = "n2:2" }, hearsLeader(Unlisted))
+	anyCluster = either(hearsCluster, hearsLeader(Unlisted))
 	clusters   = either(
-		func(f *Facts) { f.Others.Cluster, f.Others.Foreign = "n2:2", "n2:2" },
-		func(f *Facts) { f.Others.Cluster, f.Others.Foreign, f.Others.Successor = "n2:2", "n2:2", "later" },
-		func(f *Facts) { f.Others.Cluster, f.Others.Twin, f.Others.OwnLed = "n2:2", "n2:2", true },
-		func(f *Facts) { f.Others.Cluster, f.Others.OutgrownAt, f.Others.Grown = "n2:2", "n2:2", true },
-		func(f *Facts) { f.Others.Cluster, f.Others.Grown = "n2:2", true },
+		hearsForeign,
+		hearsSuccessor,
+		hearsTwin,
+		hearsLaterState,
+		hearsOtherVoter,
 		func(f *Facts) { f.Others.Cluster, f.Others.Rival = "n2:2", "n2:2" },
-		func(f *Facts) { f.Others.Cluster, f.Others.Blocked = "n2:2", "n2:2" },
+		hearsClone,
 		func(f *Facts) {
 			f.Memory.Contested, f.Others.Silent, f.Others.Failure, f.Others.MayRun = true, []string{"n2:2"}, "no route", "n2:2"
 		},
@@ -174,12 +136,12 @@ var (
 		func(f *Facts) { f.Others.Independent = true },
 	)
 	founders = either(
-		func(f *Facts) { f.Others.Founders, f.Others.Agreed, f.Others.Nodes = us, 1, 3 },
+		hearsThreeNodes,
 		func(f *Facts) { f.Others.Founders, f.Others.Agreed, f.Others.Nodes = us, 2, 3 },
 		func(f *Facts) { f.Others.Founders, f.Others.Agreed, f.Others.Nodes = []string{"n0", "n1", "n2"}, 3, 3 },
 		func(f *Facts) { f.Others.Answers = 3 },
 	)
-	unasked = either(func(f *Facts) { f.Others = Others{} })
+	unasked = either(hasNotAsked)
 )
 
 // baseFacts are those of the node n1 at its usual address, which has asked and has heard of nothing.
@@ -202,7 +164,7 @@ func spaces() []space {
 			unused, former, copyOf, lastRan, named, oldCopy, standsIn, clusters, unasked),
 		combinations(baseFacts(Running, Empty, Raft{}),
 			former, calledBy[:1], wasDenied, named[:1], founding, force, witness, joined, listened,
-			either(silence[0], silence[2]), anyCluster, called[:1], founders, unasked),
+			either(silentMember, refusedLogin), anyCluster, called[:1], founders, unasked),
 		combinations(baseFacts(Running, Used, sole),
 			unused, former[1:], calledBy[:1], lastRan[:1], remembered[:2], named, founding, force, oldCopy, held, leadership[:1],
 			listened[1:], silence[:1], clusters, called, unasked),

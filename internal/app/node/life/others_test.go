@@ -115,7 +115,7 @@ func TestHearOwnCluster(t *testing.T) {
 	}{
 		"a twin leads":           {view("ours", twinLeads), Others{OwnLed: true, Twin: "a"}},
 		"a twin is starting":     {view("ours", n1), Others{Rival: "a"}},
-		"a twin has given way":   {with(view("ours", n1), func(st *status) { st.Life = string(Clone) }), Others{}},
+		"a twin has given way":   {with(view("ours", n1), func(st *status) { st.Life = string(Clone) }), Others{Blocked: "a"}},
 		"a member knows a twin":  {view("ours", leading, started(n1, 2)), Others{OwnLed: true, Grown: true, Twin: "at n1"}},
 		"that has no leader":     {view("ours", ahead, started(n1, 2)), Others{Grown: true}},
 		"a member knows the ask": {view("ours", n2, started(twinLeads, 1)), Others{OwnLed: true, Grown: true}},
@@ -146,7 +146,10 @@ func TestHearOwnCluster(t *testing.T) {
 		"a clone announces it": {with(view("ours", atFormer(n2)), func(st *status) { st.Life = string(Shunning) }), Others{Grown: true}},
 	} {
 		o := hear(asker, c.given)
-		got := Others{OwnLed: o.OwnLed, Grown: o.Grown, Twin: o.Twin, Rival: o.Rival, OutgrownAt: o.OutgrownAt, ReachesShunned: o.ReachesShunned}
+		got := Others{
+			OwnLed: o.OwnLed, Grown: o.Grown, Twin: o.Twin, Rival: o.Rival, Blocked: o.Blocked, OutgrownAt: o.OutgrownAt,
+			ReachesShunned: o.ReachesShunned,
+		}
 		if !reflect.DeepEqual(got, c.want) || o.Cluster != "a" || o.Foreign != "" || !o.Independent {
 			t.Errorf("%s: %+v", name, o)
 		}
@@ -159,6 +162,10 @@ func TestHearOwnCluster(t *testing.T) {
 	o := hear(asker, wentOn, wentOn, view("ours", twinLeads), view("ours", twinLeads), view("ours", n1), view("ours", n1))
 	if o.OutgrownAt != "a" || o.Twin != "c" || o.Rival != "e" || !o.OwnLed || !o.Grown || !o.ReachesShunned {
 		t.Errorf("a later answer has undone an earlier one: %+v", o)
+	}
+	clone := with(view("ours", n1), func(st *status) { st.Life = string(Clone) })
+	if o := hear(asker, clone, clone); o.Blocked != "a" {
+		t.Errorf("of two clones, the node names the one at %q", o.Blocked)
 	}
 }
 
@@ -234,8 +241,54 @@ func TestHearWhichNamesLeadOnlyToMembers(t *testing.T) {
 		{Addr: "a", Named: "own", Status: self}, {Addr: "b", Named: "standby", Status: view("ours", voter("n2", "follower"))},
 		{Addr: "c", Named: "twin", Status: view("ours", voter("n1", "leader"))},
 		{Addr: "d", Named: "all", Status: self}, {Addr: "e", Named: "all", Err: errors.New("refused")},
+		{Addr: "f", Named: "foreign", Status: view("theirs", voter("n2", "leader"))},
 	})
 	if want := []Digest{DigestOf("own"), DigestOf("standby")}; !reflect.DeepEqual(o.MemberAddrs, want) {
 		t.Errorf("the names are %v, want %v", o.MemberAddrs, want)
+	}
+	if o := hear(asker, self); o.MemberAddrs != nil {
+		t.Errorf("an address that the settings do not name gives %v", o.MemberAddrs)
+	}
+	empty := []Answer{{Addr: "a", Named: "empty", Status: &status{NodeID: "n2"}}}
+	if o := Hear(Self{NodeID: "n1", Process: "p1"}, empty); o.MemberAddrs != nil {
+		t.Errorf("a node without a cluster takes an empty node for a member: %v", o.MemberAddrs)
+	}
+}
+
+func TestHearTakesNoFormerMemberForAStranger(t *testing.T) {
+	self, refused := asker, errors.New("refused")
+	self.Memory.Known = []Digest{DigestOf("a"), DigestOf("member")}
+	o := Hear(self, []Answer{
+		{Addr: "a", Named: "all", Err: refused}, {Addr: "b", Named: "member", Err: refused},
+		{Addr: "c", Named: "all", Err: refused},
+	})
+	if !reflect.DeepEqual(o.Strangers, []string{"c"}) || len(o.Silent) != 3 {
+		t.Errorf("%+v", o)
+	}
+}
+
+// Anything may have a former address now, so neither its silence nor another cluster there may make the node wait.
+func TestHearOnlyTheOwnClusterAtAFormerAddress(t *testing.T) {
+	failure, twin := errors.New("no answer"), view("ours", voter("n1", "leader"))
+	own := view("ours", voter("n1", "leader"))
+	own.Process = asker.Process
+	for name, c := range map[string]struct {
+		given Answer
+		want  Others
+	}{
+		"a twin leads":                  {Answer{Status: twin}, Others{OwnLed: true, Twin: "a"}},
+		"the node itself answers":       {Answer{Status: own, OfOwnCluster: true}, Others{}},
+		"another cluster answers":       {Answer{Status: view("theirs", voter("n1", "leader"))}, Others{}},
+		"its cluster refuses the login": {Answer{Err: failure, Denied: true, OfOwnCluster: true}, Others{Rival: "a"}},
+		"another server refuses it":     {Answer{Err: failure, Denied: true}, Others{MayRun: "a"}},
+		"the machine is silent":         {Answer{Err: failure}, Others{MayRun: "a"}},
+		"no node runs there":            {Answer{Err: failure, Stopped: true}, Others{}},
+	} {
+		first, second := c.given, c.given
+		first.Addr, first.Former, second.Addr, second.Former = "a", true, "b", true
+		c.want.Asked, c.want.Nodes, c.want.Founders, c.want.Agreed = true, 1, us[:1], 1
+		if got := Hear(asker, []Answer{first, second}); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }

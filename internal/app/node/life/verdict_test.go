@@ -201,7 +201,7 @@ func TestEachStateHasOneRuleAndSoOneAdvice(t *testing.T) {
 }
 
 func TestEachStateWithAnAdviceIsAdvised(t *testing.T) {
-	for state, advised := range map[State]bool{Clone: true, Expected: true, Member: false} {
+	for state, advised := range map[State]bool{Clone: true, Expected: true, Dormant: true, Member: false} {
 		if slices.Contains(Advised(), state) != advised {
 			t.Errorf("the state %s has an advice: %t", state, !advised)
 		}
