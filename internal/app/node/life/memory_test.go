@@ -206,7 +206,8 @@ func TestRememberedAddressesThatMembersHaveLeftStayShunned(t *testing.T) {
 			t.Errorf("in its replay, the node shuns the address %d: %t", addr, !want)
 		}
 	}
-	if f.Directory.Replayed = true; f.ShunsInReplay(left) {
+	f.Directory.Replayed = true
+	if f.ShunsInReplay(left) {
 		t.Error("the node still shuns an address after its replay")
 	}
 	if got := f.Bequest(); !slices.Equal(got, []Digest{left}) {
