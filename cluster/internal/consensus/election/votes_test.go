@@ -115,7 +115,7 @@ func TestWhoAnswersAPreVote(t *testing.T) {
 func TestNoTransferWithoutALeader(t *testing.T) {
 	n := newNode(t)
 	n.Leader = ""
-	if n.CheckTransfer(new(raft.TimeoutNowRequest)) == nil {
+	if n.CheckTransfer(NameTerm(new(raft.TimeoutNowRequest), n.Term)) == nil {
 		t.Error("a request without a sender passes for the leader's")
 	}
 }
