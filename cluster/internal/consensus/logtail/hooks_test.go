@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -166,4 +167,33 @@ func TestEntryBeforeAGapIsNotTakenForAnother(t *testing.T) {
 	if err := l.GetLog(2, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("an entry in the gap is read: %v", err)
 	}
+}
+
+// The leader vouches for the entries that OnDurable names, so they must be on its disk by then.
+func TestNodeIsToldOfEntriesOnceTheyAreDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &slowStore{raft.NewInmemStore(), make(chan error)}
+		told := make(chan uint64, 2)
+		l := New(store, Hooks{
+			IsLeader: func() bool { return true }, OnAppend: func() {}, OnAsyncError: func(error) {},
+			OnDurable: func(entries []*raft.Log) {
+				for _, e := range entries {
+					told <- e.Index
+				}
+			},
+		})
+		go l.Run()
+		for i, result := range []error{nil, io.ErrShortWrite} { // The failure ends Run.
+			testenv.Must(t, l.StoreLogs(entry(uint64(i+1), raft.LogCommand)))
+			synctest.Wait()
+			if len(told) != i {
+				t.Errorf("the node is told of %d entries while entry %d is being written", len(told), i+1)
+			}
+			store.results <- result
+			synctest.Wait()
+		}
+		if len(told) != 1 || <-told != 1 {
+			t.Error("the node must be told of the entry that was written, and not of the one that has failed")
+		}
+	})
 }
