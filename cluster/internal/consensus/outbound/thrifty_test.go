@@ -103,3 +103,28 @@ func TestHurryWearsOff(t *testing.T) {
 		}
 	})
 }
+
+func TestOtherSparesGoOnResting(t *testing.T) {
+	for name, change := range map[string]func(*thriftyGroup, []*thriftyFollower){
+		"somebody waits for it": func(g *thriftyGroup, _ []*thriftyFollower) { g.Hurry("c") },
+		"its link closes":       func(_ *thriftyGroup, all []*thriftyFollower) { all[2].Remove() },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g, all := group("abc", 1, 300, 300, 300)
+			change(g, all)
+			if got := spares(all[:2]); got != "b" {
+				t.Errorf("beside c, when %s, the spares are %q", name, got)
+			}
+		})
+	}
+}
+
+// Raft may open a new pipeline to a follower before it has closed the old one.
+func TestFollowerDoesNotStandInForItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := group("ab", 1, 300)
+		if rested(g.Add("a", &link{time.Millisecond})) > 0 {
+			t.Error("the only follower that a commit can have is a spare")
+		}
+	})
+}
