@@ -27,7 +27,7 @@ type leader struct {
 	probes            parttest.Probes
 	handicaps, lacks  map[string]int
 	candidateUntil    time.Time // is when n3 becomes a follower
-	leaving           string
+	leaving, outvoted string
 	fails             []raft.ServerID
 	raft              *parttest.Raft
 	answer            *probe.Response // of every member; nil if none answers
@@ -50,8 +50,8 @@ func (*leader) NotifyCommit(string)         {}
 func (l *leader) Shortcomings() map[string]int   { return l.lacks }
 func (*leader) PollMembers(time.Duration) func() { return func() {} }
 
-func (l *leader) IsOutvoted(string) bool   { return false }
-func (l *leader) IsLeaving(id string) bool { return id == l.leaving }
+func (l *leader) IsOutvoted(id string) bool { return id == l.outvoted }
+func (l *leader) IsLeaving(id string) bool  { return id == l.leaving }
 
 func (l *leader) IsCandidate(id string) bool {
 	return id == "n3" && time.Now().Before(l.candidateUntil)
@@ -103,6 +103,7 @@ func TestChoiceOfTarget(t *testing.T) {
 		"unreachable":     {func(l *leader) { l.probes.Drop("n3") }, []raft.ServerID{"n2"}},
 		"drained":         {func(l *leader) { l.members["n3"] = fsm.Member{Drained: true} }, []raft.ServerID{"n2"}},
 		"a witness":       {func(l *leader) { l.members["n3"] = fsm.Member{Witness: true} }, []raft.ServerID{"n2"}},
+		"other data":      {func(l *leader) { l.outvoted = "n3" }, []raft.ServerID{"n2"}},
 		"a poor disk":     {func(l *leader) { l.handicaps["n3"] = 1 }, []raft.ServerID{"n2"}},
 		"a shortcoming":   {func(l *leader) { l.lacks = map[string]int{"n3": 1} }, []raft.ServerID{"n2"}},
 		"all have some":   {func(l *leader) { l.lacks = map[string]int{"n2": 1, "n3": 2} }, []raft.ServerID{"n2"}},
@@ -146,6 +147,7 @@ func TestRefusalNamesItsReason(t *testing.T) {
 		{"n2", func(l *leader) { l.members["n2"] = fsm.Member{Drained: true} },
 			"refused: node n2 is drained (see redoubt cluster undrain)"},
 		{"n2", func(l *leader) { l.leaving = "n2" }, "refused: node n2 is stopping"},
+		{"n2", func(l *leader) { l.outvoted = "n2" }, "refused: node n2 has data that differ from those of a majority"},
 		{"n2", nonVoter, "refused: node n2 does not vote yet: it becomes a voter once it has caught up"},
 		{"n2", func(l *leader) { nonVoter(l); l.members["n2"] = fsm.Member{Standby: true} },
 			"refused: node n2 is a non-voter until it is promoted (see redoubt cluster promote)"},
