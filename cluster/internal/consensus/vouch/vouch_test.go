@@ -14,6 +14,7 @@ import (
 type leader struct {
 	*Voucher
 	term                api.Term
+	committed           uint64
 	config, changes     uint64
 	need                int
 	deposed, oldMembers bool
@@ -23,13 +24,14 @@ type leader struct {
 
 func newLeader() *leader {
 	l := &leader{term: api.Term{Number: 5, Ended: make(chan struct{})}, config: 3, need: 1, whileAsked: func() {}}
+	l.committed = 10
 	l.Voucher = &Voucher{Host: l}
 	l.Begin(false)
 	return l
 }
 
 func (l *leader) Term() api.Term               { return l.term }
-func (l *leader) CommitIndex() uint64          { return 10 }
+func (l *leader) CommitIndex() uint64          { return l.committed }
 func (l *leader) ConfigurationIndex() uint64   { return l.config }
 func (l *leader) ConfigurationChanges() uint64 { return l.changes }
 func (l *leader) Upgraded() bool               { return !l.oldMembers }
@@ -54,6 +56,9 @@ func TestWhenTheLeaderVouches(t *testing.T) {
 	}{
 		"a voter of three has forwarded it": {func(*leader, *raft.Log) {}, true},
 		"a change of users has ended":       {func(l *leader, _ *raft.Log) { l.Begin(true); l.End(true) }, true},
+		"it is the next to be committed":    {func(l *leader, _ *raft.Log) { l.committed = 11 }, true},
+		"new voters were just committed":    {func(l *leader, _ *raft.Log) { l.config = 10 }, true},
+		"no follower waits any more":        {func(l *leader, _ *raft.Log) { l.End(false) }, false},
 		"the leader has proposed it":        {func(_ *leader, e *raft.Log) { e.Data = nil }, false},
 		"the sender has no vote":            {func(_ *leader, e *raft.Log) { e.Data = []byte("standby") }, false},
 		"it is of another term":             {func(_ *leader, e *raft.Log) { e.Term = 4 }, false},
@@ -82,5 +87,25 @@ func TestVouchHoldsForItsTermAndForVoters(t *testing.T) {
 	l.Repeat(l.term, "c")
 	if l.sent != "c 5/12, reads wait for 12;" || l.Index(6) != 0 {
 		t.Errorf("the leader has repeated %q, and reads of the next term wait for %d", l.sent, l.Index(6))
+	}
+}
+
+func TestVouchIsRepeatedUntilItsEntryIsCommitted(t *testing.T) {
+	for committed, want := range map[uint64]string{11: "c 5/12, reads wait for 12;", 12: "", 13: ""} {
+		l := newLeader()
+		l.Durable([]*raft.Log{{Term: 5, Index: 12, Data: []byte("b")}})
+		l.sent, l.committed = "", committed
+		l.Repeat(l.term, "c")
+		if l.sent != want {
+			t.Errorf("with entry %d committed, the leader has repeated %q, want %q", committed, l.sent, want)
+		}
+	}
+}
+
+func TestNodeThatDoesNotServePairsWithNobody(t *testing.T) {
+	l := newLeader()
+	l.term = api.Term{}
+	if l.Pairs(l.term, "b") {
+		t.Error("it counts as a majority together with a follower")
 	}
 }
