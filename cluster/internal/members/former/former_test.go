@@ -11,6 +11,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/members/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/contract/keptsettings"
 )
 
 // logOf builds a log from words such as "2a:www.", which is term 2 of leader a: its start, three writes and a tick. A
@@ -213,5 +215,25 @@ func TestEndOfTermIsItsHighestMark(t *testing.T) {
 	marks := append(outline(logOf("2a:www")), outline(logOf("2a:w"))...)
 	if end := endOfTerm(marks, 2); end != 4 {
 		t.Errorf("it ends at %d", end)
+	}
+}
+
+// Nodes log some changes of settings by themselves. No client was told of those, so they are no reason to keep data.
+func TestOnlyAClientsChangeOfSettingsIsAWrite(t *testing.T) {
+	for _, c := range []struct {
+		ops  []keptsettings.Op
+		want bool
+	}{
+		{[]keptsettings.Op{keptsettings.OpReport, keptsettings.OpAgree, keptsettings.OpEdit}, false},
+		{[]keptsettings.Op{keptsettings.OpSet}, true},
+		{[]keptsettings.Op{keptsettings.OpReport, keptsettings.OpSet}, true},
+	} {
+		data := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryCalls})
+		for _, op := range c.ops {
+			data = command.AppendCall(data, 0, keptsettings.Change{Op: op}.Call())
+		}
+		if got := MayWrite(&raft.Log{Type: raft.LogCommand, Data: data}); got != c.want {
+			t.Errorf("an entry with %v counts as a write: %t", c.ops, got)
+		}
 	}
 }
