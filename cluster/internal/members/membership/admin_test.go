@@ -87,6 +87,8 @@ func TestJoin(t *testing.T) {
 		{"a member is too small", given(tooSmall), join("n2"), "", ""},
 		{"another secret", given(callsFail(transport.ErrAuth)), join("n4"), "", "peer port"},
 		{"a member has another secret", given(callsFail(transport.ErrAuth)), join("n2"), "", ""},
+		{"it refuses plain text", given(callsFail(transport.ErrPlainRefused)), join("n4"), "",
+			"cannot talk to n4; " + transport.Cure(transport.ErrPlainRefused)},
 		{"another protocol", given(callsFail(transport.ErrProtocol)), join("n4"), "", "node-tls"},
 		{"the leader's id", given(func(n *node) { n.cfg.Book.Set("n1", "n1") }), join("n1", wiped, at("x")), "", "node-id n1 is taken"},
 		{"the id of a member that runs", nil, join("n2", wiped, at("x")), "", "node-id n2 is taken"},
