@@ -14,22 +14,71 @@ import (
 
 // Links are replicated state, so all builds must let an idle link expire at exactly the same entry.
 func TestWhenALinkExpires(t *testing.T) {
-	const used = 500
+	const used, overdue = 500, 500 + link.IdleMillis + 1
 	for _, c := range []struct {
+		level       uint32
 		before, now int64
 		ends        bool
 	}{
-		{used, used + link.IdleMillis, false},
-		{link.IdleMillis - 1, used + link.IdleMillis + 1, true},
-		{link.IdleMillis, used + link.IdleMillis + 1, false},
+		{0, used, used + link.IdleMillis, false},
+		{0, link.IdleMillis - 1, overdue, true},
+		{0, link.IdleMillis, overdue, false},
+
+		// From LevelPutBack on, only a part of a long time between two entries counts.
+		{release.LevelPutBack - 1, used, overdue, true},
+		{release.LevelPutBack, used, overdue, false},
+		{release.LevelPutBack, overdue - link.AgeStepMillisMax, overdue, true},
+		{release.LevelPutBack, overdue - link.AgeStepMillisMax - 1, overdue, false},
+		{release.LevelPutBack, link.IdleMillis - 1, used + link.IdleMillis, false},
 	} {
 		d := &engine.State{Data: engine.NewData(1)}
-		d.Now = c.before
+		d.Level, d.Now = c.level, c.before
 		all := ensure(&d.Data)
 		all.add("u", progress{id: 1, used: used})
 		Expire(d, c.now)
 		if ended := len(all.byID)+len(all.users) == 0; ended != c.ends {
 			t.Errorf("%+v: it has ended: %t", c, ended)
+		}
+	}
+}
+
+func TestLinkKeepsItsAgeWhenLogTimeIsCorrected(t *testing.T) {
+	const used = 5000
+	for millis, want := range map[int64]int64{3000: 8000, -3000: 2000, -6000: 0} { // No log time is negative.
+		d := new(engine.NewData(1))
+		ShiftTimes(d, millis) // A state has no table before its first link.
+		idle := ensure(d).add("u", progress{id: 1, used: used})
+		waiting := ensure(d).add("v", progress{id: 2, used: used, waiter: 1})
+		ShiftTimes(d, millis)
+		if idle.used != want || waiting.used != want {
+			t.Errorf("corrected by %d, the last uses are %d and %d, want %d", millis, idle.used, waiting.used, want)
+		}
+	}
+}
+
+// Releases up to 1.2.0 log such put-backs. SETTLE must not return the reply of a pop whose elements are back.
+func TestPutBackEntryFreesTheLastPositionOfALink(t *testing.T) {
+	for name, c := range map[string]struct {
+		batch, position uint64
+		freed           bool
+	}{
+		"the last command":   {7, 1, true},
+		"an earlier command": {7, 0, false},
+		"an earlier batch":   {6, 1, false},
+	} {
+		tx := &engine.Tx{State: &engine.State{Data: engine.NewData(1)}}
+		want := progress{id: 1, batch: 7, position: 2}
+		l := ensure(&tx.State.Data).add("", want)
+		if c.freed {
+			want.position, want.settled = 1, true
+		}
+		step := link.Step{Link: 1, Batch: c.batch, Position: c.position, Flags: link.PutBack}
+		if Begin(tx, &command.Unit{Step: step}, command.Discard) == nil {
+			t.Fatalf("the put-back of %s does not run", name)
+		}
+		End(tx)
+		if l.progress != want {
+			t.Errorf("after the put-back of %s the link is %+v, want %+v", name, l.progress, want)
 		}
 	}
 }
