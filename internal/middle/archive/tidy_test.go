@@ -46,6 +46,7 @@ func pointAt(index uint64) archive.Point { return archive.Point{}.After(entryAt(
 
 // newShelf stores objects by their labels. Besides those, "b<a@20" begins a run and its timeline after entry 20 of
 // another. A label may end with "!" for known damage, "?" for a base without a receipt, or "…" for an incomplete one.
+// "b*500", ahead of the run's objects, says that run b began at time 500, and that log time had been corrected once.
 // The run that is named last is the one that tidies.
 func newShelf(t *testing.T, labels string) *shelf {
 	s := &shelf{
@@ -58,6 +59,8 @@ func newShelf(t *testing.T, labels string) *shelf {
 			s.names[label] = s.putSegment(pointAt(first-1), last)
 		} else if n == 1 {
 			s.names[label] = s.putBase(label, first)
+		} else if n, _ := fmt.Sscanf(label[1:], "*%d", &s.own.Began); n == 1 {
+			s.own.Corrections = 1
 		} else {
 			_, err := fmt.Sscanf(label[1:], "<%1s@%d", &s.own.Parent, &last)
 			testenv.Must(t, err)
@@ -223,7 +226,7 @@ func TestRetentionDeletesOnlyWhatNoKeptMomentNeeds(t *testing.T) {
 	}
 }
 
-func TestJumpOfTheClocksDoesNotCountTowardsTheRetention(t *testing.T) {
+func TestRetentionDoesNotCountAJumpOfTheClocks(t *testing.T) {
 	const before, after = "a:1048560 a:1048561-1048570 a:1048570 a:1048571-1048575", " a:1048576-1048580 a:1048580"
 	for _, c := range []struct {
 		name, objects string
@@ -239,6 +242,67 @@ func TestJumpOfTheClocksDoesNotCountTowardsTheRetention(t *testing.T) {
 		p := s.policy(shard, 0)
 		p.Now, p.Retention = afterJump+yearMillis+c.sinceJump, 100*time.Millisecond
 		_, err := archive.Tidy(t.Context(), archive.Reader{Store: s.store}, shard, p)
+		testenv.Must(t, err)
+		if got, want := s.deleted(), sorted(strings.Fields(c.deleted)); got != want {
+			t.Errorf("%s: retention deletes %q, want %q", c.name, got, want)
+		}
+	}
+}
+
+// The archive has only bases here, so each base but the newest stays for as long as its own moment is kept.
+func TestRetentionLeavesOutTheLongestLeapThatEndsWithinIt(t *testing.T) {
+	const day = 24 * 60 * 60 * 1000
+	for _, c := range []struct {
+		name           string
+		bases          []int64 // These times and now count from the first base.
+		now, retention int64
+		deleted        int // how many of the oldest bases
+	}{
+		{"a day", []int64{0, day}, day + 10, 100, 0},
+		{"less than a day", []int64{0, day - 1}, day + 10, 100, 1},
+		{"a leap that ends now", []int64{0, 10}, day + 10, 100, 0},
+		{"a leap that ends later", []int64{0, 200, day + 210}, 210, 100, 1},
+		{"the retention has almost passed since", []int64{0, day}, day + 99, 100, 0},
+		{"the retention has passed since", []int64{0, day}, day + 100, 100, 1},
+		{"a long leap and a short one", []int64{0, 100, 2*day + 100, 3*day + 100}, 3*day + 110, day + 100, 1},
+	} {
+		var labels []string
+		for _, at := range c.bases {
+			labels = append(labels, fmt.Sprintf("a:%d", afterJump+at))
+		}
+		s := newShelf(t, strings.Join(labels, " "))
+		shard := s.list()
+		p := s.policy(shard, 0)
+		p.Now, p.Retention = pointAt(afterJump).Time+c.now, time.Duration(c.retention)*time.Millisecond
+		_, err := archive.Tidy(t.Context(), archive.Reader{Store: s.store}, shard, p)
+		testenv.Must(t, err)
+		if got, want := s.deleted(), sorted(labels[:c.deleted]); got != want {
+			t.Errorf("%s: retention deletes %q, want %q", c.name, got, want)
+		}
+	}
+}
+
+// The times from before a correction are wrong, so they must decide nothing.
+func TestRetentionOfAnEarlierTimelineCountsFromTheCorrection(t *testing.T) {
+	const (
+		behind    = "a:10 a:11-20 a:20"
+		ahead     = "a:2000 a:2001-2010"
+		corrected = " b*500 b:510"
+	)
+	for _, c := range []struct {
+		name, objects string
+		from          int64
+		deleted       string
+	}{
+		{"times that were behind, within the retention", behind + corrected, 500, ""},
+		{"times that were behind, after it", behind + corrected, 501, behind},
+		{"times that were ahead, within the retention", ahead + corrected, 500, ""},
+		{"times that were ahead, after it", ahead + corrected, 501, ahead},
+		{"another writer has begun since", behind + corrected + " c*600 c:610", 501, behind},
+		{"an upload in progress, which only wrong times have passed", ahead + corrected + " b:520…", 500, ""},
+	} {
+		s := newShelf(t, c.objects)
+		_, err := s.tidy(c.from, 0)
 		testenv.Must(t, err)
 		if got, want := s.deleted(), sorted(strings.Fields(c.deleted)); got != want {
 			t.Errorf("%s: retention deletes %q, want %q", c.name, got, want)
