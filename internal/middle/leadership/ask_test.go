@@ -182,8 +182,13 @@ func TestErrorsKeepTheirMeaningWhateverTheirWords(t *testing.T) {
 
 func TestCodeOutweighsTheWords(t *testing.T) {
 	words := errors.New("no such node: the words alone would mean Never")
-	for want, err := range map[Answer]error{
-		Sent: UnknownAsWorded(words), Later: Later.Mark(words), Unready: words, Never: Never.Mark(errors.New("new words")),
+	for err, want := range map[error]Answer{
+		UnknownAsWorded(words):              Sent,
+		Later.Mark(words):                   Later,
+		Never.Mark(errors.New("new words")): Never,
+		// An error of Ask is a refusal unless it matches ErrUnknown.
+		words:            Unready,
+		Lost.Mark(words): Unready,
 	} {
 		got := FromReply(errors.New(WithCode(err).Error()))
 		if AnswerOf(got) != want || got.Error() != err.Error() || errors.Is(got, ErrUnknown) != (want == Sent) {
