@@ -6,6 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func fresh() Report { return Report{Log: ownLog} }
@@ -101,6 +104,85 @@ func TestCompanyFollowsTheVotersWhileTheyAreAMajority(t *testing.T) {
 			}
 		}
 	})
+}
+
+// In each case b keeps reporting, and the other voters have never reported to this process.
+func TestWhoLeavesTheCompanyAfterAStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		voters, saved string
+		unchecked     bool
+		after         time.Duration
+		want          string
+	}{
+		"c needs a moment to find the node": {voters: "a b c", after: absentAfter},
+		"c stays silent":                    {voters: "a b c", after: absentAfter + 1, want: "c"},
+		"c was absent before the start":     {voters: "a b c", saved: "c", want: "c"},
+		"b is back, and c is silent":        {voters: "a b c", saved: "b", after: absentAfter + 1, want: "c"},
+		"the node may be an old copy": {
+			voters: "a b c", saved: "b", after: absentAfter + 1, unchecked: true, want: "b",
+		},
+		"half of the voters are silent": {voters: "a b c d", after: absentAfter + 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := ownLog
+			log.Voters, log.Members = strings.Fields(c.voters), strings.Fields(c.voters)
+			g := startWith(func(cfg *Config) { cfg.Log, cfg.Saved.Absent = log, strings.Fields(c.saved) })
+			if !c.unchecked {
+				g.Recover(confirms(4), catchesUp)
+			}
+			time.Sleep(c.after)
+			g.Observe("b", fresh(), log)
+			g.NoteCompany()
+			if s, _, _ := g.State(); !slices.Equal(s.Absent, strings.Fields(c.want)) {
+				t.Errorf("%s: the absent voters are %q", name, s.Absent)
+			}
+		})
+	}
+}
+
+// Nothing is committed without a leader, so a voter that falls silent then still knows the node's last writes.
+func TestCompanyChangesOnlyUnderALeader(t *testing.T) {
+	for hearsLeader, want := range map[bool][]string{true: {"c"}, false: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, func(s *server, _ *MonitorConfig) {
+				s.hearsLeader = hearsLeader
+				s.reportOf = func(id string) (Report, error) {
+					return Report{}, map[string]error{"c": parttest.ErrDown}[id]
+				}
+			})
+			s.trust()
+			s.run(absentAfter + time.Second)
+			var saved savedProgress
+			testenv.Must(t, s.LoadProgress(&saved))
+			if !slices.Equal(saved.Absent, want) {
+				t.Errorf("with hearsLeader %t, it has saved %q as absent", hearsLeader, saved.Absent)
+			}
+		})
+	}
+}
+
+// The next start, or "redoubt cluster recover", decides by these, and the node may be stopped at any moment.
+func TestCompanyAddressAndWaitAreSavedAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		start  func() *Guard
+		change func(*Guard)
+	}{
+		"the company": {startTrusted, func(g *Guard) {
+			time.Sleep(absentAfter + 1)
+			answerPlainly(g, "b")
+			g.NoteCompany()
+		}},
+		"the address": {startTrusted, func(g *Guard) { g.NoteAddr("here") }},
+		"the wait":    {func() *Guard { return start(false) }, waitOut},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := c.start()
+			c.change(g)
+			if _, differs, urgent := g.State(); !differs || !urgent {
+				t.Errorf("%s has changed: differs is %t, urgent is %t", name, differs, urgent)
+			}
+		})
+	}
 }
 
 func TestJumpOfTheClockCountsAsAStart(t *testing.T) {

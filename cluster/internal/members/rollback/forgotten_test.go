@@ -38,5 +38,17 @@ func TestOnlyProofWithdrawsASoleVoter(t *testing.T) {
 	}
 }
 
+func TestProofHoldsOnlyWhileTheNodeLeadsAlone(t *testing.T) {
+	stranger := ForgottenMember{ClusterID: "cluster", NodeID: "x", Instance: "X"}
+	progress, err := json.Marshal(State{Forgotten: stranger})
+	testenv.Must(t, err)
+	for without, want := range map[ForgottenMember]string{stranger: "x", {}: ""} {
+		s := newServer(t, func(s *server, _ *MonitorConfig) { s.stranger, s.progress = without, progress })
+		if got := s.Forgotten(); got != want {
+			t.Errorf("leading alone without %+v, it names %q", without, got)
+		}
+	}
+}
+
 // The members of the tests of forks know each other.
 func (*member) LeadsAloneWithout(ForgottenMember) bool { return false }

@@ -218,6 +218,8 @@ func TestWhenProgressIsSaved(t *testing.T) {
 			{"some time ago", wait, false, true},
 			{"the node stops", advance, true, true},
 			{"a term has begun", func() { s.lastCommitted() }, false, true},
+			{"the commit index has grown", func() { s.applied.Add(1) }, false, false},
+			{"a second ago", wait, false, true},
 			{"the disk fails", func() { s.writeErr = errors.New("full"); restart() }, false, true},
 			{"it has just failed", func() {}, false, false},
 			{"it is tried again", func() { s.writeErr = nil; wait() }, false, true},
