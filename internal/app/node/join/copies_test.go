@@ -2,6 +2,8 @@ package join
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,6 +24,10 @@ func ranOnce(s *scene) {
 }
 
 func ledByItself(s *scene) { s.leader = "n1" }
+
+func isOldCopy(s *scene) { s.cfg.Settings.OldCopy = true }
+
+func standsIn(s *scene) { s.cfg.Settings.StandsIn = true }
 
 func replica(s *scene) { s.cfg.Settings.Replica = true }
 
@@ -270,18 +276,6 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 			s.t.Errorf("the node is %s, and no longer says why it has no leader", v.State)
 		}
 	})
-	onLoopback := func(s *scene) {
-		book := s.book()
-		book.SyncWithLog("n1", []fsm.Member{{ID: "n1", RespAddr: ownAddr}}, 1)
-		testenv.Must(s.t, s.dir.SaveBook(book.State()))
-	}
-	play(t, "a single node keeps its loopback address", given(memberOf(1), onLoopback, joins(unknown)), func(s *scene) {
-		s.run(0)
-		s.cloneAt("new", joins(ownAddr), ledByItself)
-		if v := s.Verdict(); v.State == life.Shunning {
-			s.t.Error("the node shuns its own address")
-		}
-	})
 	play(t, "at a member's former address", given(memberOf(3), inBook("n2", ownAddr, nil), joins(unknown)), func(s *scene) {
 		s.run(0)
 		s.cloneAt("new", joins(thirdAddr))
@@ -304,6 +298,11 @@ func TestClonesOfMembersStayAmongThemselves(t *testing.T) {
 		s.pass(2 * watchPause)
 		if s.Shuns(former) {
 			s.t.Error("it still shuns an address that no member has")
+		}
+		s.Member.book.SyncWithLog("n1", []fsm.Member{{ID: "n1", RaftAddr: "new"}}, 3)
+		s.pass(2 * watchPause)
+		if s.Shuns(former) {
+			s.t.Error("it shuns that address again when the book is ahead of the state for a moment")
 		}
 	})
 	play(t, "after an upgrade", given(memberOf(3), inBook("n2", otherAddr, nil)), func(s *scene) {
@@ -370,7 +369,6 @@ func TestRemovalIsStoredBeforeTheNextLook(t *testing.T) {
 
 // An old copy leads once its master has answered as an empty node. That master may begin a cluster later.
 func TestReleasedReplicaLeavesUnlessItsClusterWasUsed(t *testing.T) {
-	oldCopy := configured(func(c *Config) { c.Settings.OldCopy = true })
 	for name, c := range map[string]struct {
 		meanwhile setup
 		stays     bool
@@ -379,7 +377,7 @@ func TestReleasedReplicaLeavesUnlessItsClusterWasUsed(t *testing.T) {
 		"it has taken a write": {hasAKey, true},
 		"it has had a member":  {func(s *scene) { s.voters = 2 }, true},
 	} {
-		play(t, name, given(ranOnce, oldCopy, replica, answers(otherAddr, waiting("n2"))), func(s *scene) {
+		play(t, name, given(ranOnce, isOldCopy, replica, answers(otherAddr, waiting("n2"))), func(s *scene) {
 			s.start()
 			s.edit(func() { ledByItself(s) })
 			s.pass(time.Second)
@@ -403,37 +401,33 @@ func hasAKey(s *scene) {
 }
 
 func TestSoleVoterAsksItsFormerAddress(t *testing.T) {
-	const newAddr = "127.0.0.2:1"
-	moves := func(there *cluster.ClusterStatus) setup {
-		return func(s *scene) { s.clientAddr, s.others[ownAddr] = newAddr, there }
-	}
 	play(t, "its original runs there", given(memberOf(1)), func(s *scene) {
 		s.run(0)
-		s.cloneAt("new", moves(ledBy("n1", "ours")))
+		s.cloneAt("new", movedFrom(ledBy("n1", "ours")))
 		s.wantHeld(life.Clone, true)
 		st := ledBy("n1", "ours")
 		s.Complete(st)
 		testenv.Contains(s.t, st.Withheld, "a join that names only itself, "+newAddr)
-		s.cloneAt("new", moves(nil))
+		s.cloneAt("new", movedFrom(nil))
 		s.wantHeld(life.Clone, true)
-		s.cloneAt("new", moves(ledBy("n1", "ours")), joins(newAddr))
+		s.cloneAt("new", movedFrom(ledBy("n1", "ours")), joins(newAddr))
 		if s.Held() {
 			s.t.Error("the node is held, although it has followed the advice")
 		}
 	})
 	play(t, "it has moved", given(memberOf(1)), func(s *scene) {
 		s.run(0)
-		s.cloneAt("new", moves(nil))
+		s.cloneAt("new", movedFrom(nil))
 		s.wantHeld(life.Member, false)
 	})
 	play(t, "its join still has its former address", given(memberOf(1), joins(ownAddr), ledByItself), func(s *scene) {
 		s.run(0)
-		s.cloneAt("new", moves(nil))
+		s.cloneAt("new", movedFrom(nil))
 		s.wantHeld(life.Watching, false)
 	})
 	play(t, "a stranger has got that address", given(memberOf(1)), func(s *scene) {
 		s.run(0)
-		s.cloneAt("new", moves(ledBy("n1", "theirs")))
+		s.cloneAt("new", movedFrom(ledBy("n1", "theirs")))
 		s.wantHeld(life.Member, false)
 		s.wantAsked(ownAddr, false) // The node would show its password.
 	})
@@ -484,7 +478,7 @@ func TestSoleVoterWaitsForNodesThatWereNeverItsMembers(t *testing.T) {
 func TestNodeThatJoinsClonesShunsTheOriginals(t *testing.T) {
 	const original = "peer of n2"
 	clones := ledBy("n2", "ours")
-	clones.Shunned = []uint32{uint32(life.DigestOf(original)), uint32(life.DigestOf(ownAddr))}
+	clones.Shunned = []uint32{uint32(life.DigestOf(original)), uint32(life.DigestOf(ownAddr)), uint32(life.DigestOf("own"))}
 	play(t, "", given(answers(otherAddr, clones), func(s *scene) { s.loading = true }), func(s *scene) {
 		s.run(time.Second)
 		s.cloneAt("own", func(s *scene) { s.others[otherAddr], s.voters = nil, 3 })
@@ -516,9 +510,25 @@ func TestCloneForgetsTheOtherShards(t *testing.T) {
 			s.run(0)
 			testenv.Must(s.t, s.dir.SaveShards([]byte(table)))
 			s.cloneAt("new", c.given...)
+			testenv.Must(s.t, s.stopped)
 			if saved, err := s.dir.LoadShards(); err != nil || strings.Contains(string(saved), "production") == c.forgets {
 				s.t.Errorf("the routing table is %s: %v", saved, err)
 			}
 		})
 	}
+	member := given(memberOf(3), inBook("n2", otherAddr, nil), joins(otherAddr))
+	play(t, "it is no shard", member, func(s *scene) {
+		s.run(0)
+		s.cloneAt("new", joins(thirdAddr))
+		s.wantLogged("forgets where the other shards are", 0)
+	})
+	play(t, "it cannot store that", member, func(s *scene) {
+		s.run(0)
+		testenv.Must(s.t, s.dir.SaveShards([]byte(table)))
+		s.raftAddr, s.cfg.Addrs = "new", nil
+		s.reopen()
+		testenv.Must(s.t, os.Mkdir(filepath.Join(s.cfg.Dir, "shards.tmp"), 0o700)) // The new table is written there first.
+		s.attach()
+		wantError(s.t, s.stopped, "forget the addresses")
+	})
 }

@@ -54,8 +54,10 @@ type scene struct {
 	asked []string // the addresses that it has asked for a status
 	// whileAsked, unless it is nil, runs before each such answer, with mu held.
 	whileAsked func(context.Context)
-	discovered string // the ids that the node's own status lists
-	reviews    int    // how often Raft was told that the hold has ended
+	// whileApproached, unless it is nil, runs between a join's question and its request, with mu held.
+	whileApproached func()
+	discovered      string // the ids that the node's own status lists
+	reviews         int    // how often Raft was told that the hold has ended
 
 	voters, size                  int
 	leader                        string
@@ -69,6 +71,9 @@ type scene struct {
 	advice                        string
 	approachErr                   error
 	loading, unused, atClientPort bool
+	// unlisted is set while the configuration lacks the node, as the first of a log that it copies does.
+	unlisted               bool
+	machineAddr, forgotten string
 	// peers is the cluster of the nodes that answer a handshake, and dialed has their addresses.
 	peers  string
 	dialed []string
@@ -247,15 +252,15 @@ func (n fakeNode) act(text string) { n.s.edit(func() { n.s.acts = append(n.s.act
 func (n fakeNode) Self() fsm.Member                  { return fsm.Member{ID: "n1", RaftAddr: n.s.raftAddr} }
 func (n fakeNode) Status() cluster.NodeStatus        { return read(n, &n.s.status) }
 func (n fakeNode) Suffrage() (voters, nonVoters int) { return read(n, &n.s.voters), 0 }
-func (n fakeNode) IsSoleVoter() bool                 { return read(n, &n.s.voters) == 1 }
-func (n fakeNode) ForgottenMember() string           { return "" }
+func (n fakeNode) IsSoleVoter() bool                 { return read(n, &n.s.voters) == 1 && !n.s.unlisted }
+func (n fakeNode) ForgottenMember() string           { return read(n, &n.s.forgotten) }
 func (n fakeNode) Failed() error                     { return nil }
 func (n fakeNode) StopServing(error)                 { n.act("stop serving") }
 func (n fakeNode) NoteConflict(string)               { n.act("conflict") }
 func (n fakeNode) Loading() bool                     { return read(n, &n.s.loading) }
 func (n fakeNode) MayBeCalled() bool                 { return n.s.atClientPort }
 func (n fakeNode) Address(life.Address) life.Address {
-	return life.Address{Peer: n.s.raftAddr, Client: cmp.Or(n.s.clientAddr, ownAddr)}
+	return life.Address{Peer: n.s.raftAddr, Client: cmp.Or(n.s.clientAddr, ownAddr), Machine: n.s.machineAddr}
 }
 func (n fakeNode) Removed() bool         { return read(n, &n.s.removed) }
 func (n fakeNode) ConfiguredID() string  { return read(n, &n.s.configuredID) }
@@ -402,5 +407,8 @@ var (
 )
 
 func (n fakeNode) Approach(context.Context, string) (peerport.Request, string, error) {
+	if n.s.whileApproached != nil {
+		n.s.edit(n.s.whileApproached)
+	}
 	return peerport.Request{Member: n.Self()}, n.s.advice, n.s.approachErr
 }

@@ -197,4 +197,23 @@ func TestWhatIsAddedToAStatus(t *testing.T) {
 			}
 		}
 	})
+	play(t, "of a removed node", given(memberOf(3), func(s *scene) { s.removed = true }), func(s *scene) {
+		s.run(0)
+		st := leaderless("n1", "ours")
+		s.Complete(st)
+		if st.Life != string(life.Removed) || st.Withheld != "" {
+			s.t.Errorf("%+v", st)
+		}
+	})
+}
+
+// An older leader would add the node, and then never reach it.
+func TestNodeDoesNotAskALeaderOfAnOlderRelease(t *testing.T) {
+	older := ledBy("n2", "ours")
+	older.Members[0].Older = true
+	play(t, "", given(answers(otherAddr, older)), func(s *scene) {
+		s.run(time.Second)
+		s.wantActs("")
+		testenv.Contains(s.t, s.why(), "the leader n2 is refused")
+	})
 }

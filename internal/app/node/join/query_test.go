@@ -20,6 +20,11 @@ func TestNamesStandForTheirAddresses(t *testing.T) {
 	if !slices.Contains(addrs, otherAddr) || !slices.Contains(addrs, "no port") || verified != "localhost" {
 		t.Errorf("the addresses are %q, and TLS verifies %q", addrs, verified)
 	}
+	for addr, want := range map[string]string{otherAddr: "localhost:2", thirdAddr: thirdAddr} {
+		if got := j.nameOf(addr); got != want {
+			t.Errorf("the settings are said to name %s as %s", addr, got)
+		}
+	}
 }
 
 func TestWhatIsNoStatus(t *testing.T) {
