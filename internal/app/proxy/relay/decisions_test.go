@@ -47,6 +47,25 @@ func idleSession(input string) *Session {
 	return s
 }
 
+// greetedSession returns a Session whose node is ready for commands.
+func greetedSession(shared *Shared, shard *Shard, ports Ports, client Client) *Session {
+	s := New(shared, shard, ports, client)
+	s.Connected()
+	s.FromNode(time.Unix(1e9, 0), encodeReplies("ours +info"))
+	return s
+}
+
+func TestInputJoinsAPieceThatIsNotAnsweredYet(t *testing.T) {
+	began := time.Unix(1e9, 0)
+	var p pipeline
+	p.noteInput(began, 1)
+	p.wrote = true
+	p.noteInput(began.Add(piecePauseMax), 2)
+	if !p.wrote || p.bytes != 3 || !p.began.Equal(began) {
+		t.Errorf("the piece has forgotten its beginning: %+v", p)
+	}
+}
+
 func TestWhenAnEarlierPieceWouldBeSentAgain(t *testing.T) {
 	for _, c := range []struct {
 		wrote      bool
@@ -98,6 +117,57 @@ func TestOnlyACacheWithBroadcastsCountsIdleFailures(t *testing.T) {
 	}
 }
 
+// resumableSubscriber returns a Session in RESP3 whose subscription can go on at another node.
+func resumableSubscriber(t *testing.T) *Session {
+	now, s := time.Unix(1e9, 0), New(newShared(), new(Shard), new(recorder), Client{})
+	s.Connected()
+	s.FromNode(now, encodeReplies("ours-resumes +info"))
+	s.FromClient(now, []byte("HELLO 3\r\nSUBSCRIBE a\r\n"))
+	s.FromNode(now, encodeReplies("%0"))
+	s.FromNode(now, encodeReplies("+OK >1 +p1 >3 $9 subscribe $1 a :1"))
+	if !s.Resumable() || !s.Subscribes() || !s.state.resp3 {
+		t.Fatal("the subscription cannot be resumed")
+	}
+	return s
+}
+
+// A subscriber too connects without a command.
+func TestSubscriberCountsIdleFailures(t *testing.T) {
+	s := resumableSubscriber(t)
+	s.NodeLost(time.Unix(1e9, 0), Died)
+	if s.idleFailures != 1 {
+		t.Errorf("%d failures are counted", s.idleFailures)
+	}
+}
+
+// In RESP3, a node runs any command of a subscriber.
+func TestSubscribersCommandForANodeIsNotRepeated(t *testing.T) {
+	now, s := time.Unix(1e9, 0), resumableSubscriber(t)
+	s.FromClient(now, []byte("SHUTDOWN\r\n"))
+	s.NodeLost(now, Died)
+	if len(s.in.calls()) > 0 {
+		t.Error("SHUTDOWN waits for the next node")
+	}
+}
+
+// The Session would otherwise refuse its writes as a second copy, although a helper has sent them.
+func TestHelpersWriteKeepsItsOwnerFromClaimingAMark(t *testing.T) {
+	now, owner := time.Unix(1e9, 0), idleSession("INCR n\r\n")
+	owner.standing = admitted
+	owner.shard.links.put(heldLink{id: "7", used: now})
+	helper := owner.NewHelper(owner.shard, new(recorder), func(Reply) {})
+	helper.Run(now, []byte("INCR n\r\n"))
+	helper.Connected()
+	helper.FromNode(now, encodeReplies("ours"))
+
+	other := New(owner.shared, owner.shard, new(recorder), Client{})
+	other.FromClient(now, []byte("INCR n\r\n"))
+	other.ClientTimedOut(now)
+	if owner.awaitsFirstCopy(now) {
+		t.Error("a write that has been sent waits for an equal one that was abandoned later")
+	}
+}
+
 func TestSubrequestsInFlightAreNeverRefused(t *testing.T) {
 	const subrequests = tripCallsMax + 1
 	for risk, want := range map[risk]int{numbered: 1, inDoubt: 1, unprotected: 1, harmless: 0} {
@@ -123,6 +193,7 @@ func TestHelpersWritesGoBeforeOthersOrNotAtAll(t *testing.T) {
 	owner.ClientHungUp(now)
 
 	other := New(owner.shared, owner.shard, new(recorder), Client{})
+	other.link = heldLink{id: "8", used: now} // Without a link, the batch would wait in any case.
 	if other.prepareBatch(now, plan{}) {
 		t.Error("a write overtakes that of a client that has hung up")
 	}

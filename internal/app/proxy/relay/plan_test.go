@@ -51,3 +51,14 @@ func TestExecStaysBehindAfterARefusedCommand(t *testing.T) {
 		t.Errorf("the node would run a part of the transaction: %+v", p)
 	}
 }
+
+// The proxy undoes the SELECT of a round trip that is cut short with another, which an open transaction would queue.
+func TestQueuedSelectNeedsNoUndoing(t *testing.T) {
+	for _, open := range []bool{false, true} {
+		var st state
+		st.txn.open = open
+		if p := planOf("SELECT 1, GET k", st, tripRules{}); p.selects == open {
+			t.Errorf("in a transaction: %t, the round trip selects: %t", open, p.selects)
+		}
+	}
+}

@@ -50,3 +50,30 @@ func TestConnectionStaysWithTheLeaderForAWhile(t *testing.T) {
 		}
 	}
 }
+
+// nearFollower is the Ports of a Session that is connected to the follower next to the proxy.
+type nearFollower struct{ *recorder }
+
+func (nearFollower) Misplaced(p Place) bool { return p&OrNear == 0 }
+
+// The voters can only confirm a leader, so a follower has to confirm its reads itself.
+func TestReadOnTheShortWayIsCountedAndAsksNoVoters(t *testing.T) {
+	atLeader, atFollower := &recorder{quorum: 9}, &recorder{quorum: 9}
+	for _, c := range []struct {
+		ports    Ports
+		recorder *recorder
+		want     string
+		counted  int64
+	}{
+		{atLeader, atLeader, "node READ 9 1, GET k", 0},
+		{nearFollower{atFollower}, atFollower, "node GET k", 1},
+	} {
+		shared := newShared()
+		s := greetedSession(shared, &Shard{HasShortWay: func() bool { return true }}, c.ports, Client{})
+		c.recorder.take()
+		s.FromClient(time.Unix(1e9, 0), respclient.AppendCommand(nil, "GET", "k"))
+		if got, counted := c.recorder.take(), shared.Counters.ShortWay.Load(); got != c.want || counted != c.counted {
+			t.Errorf("got %q and the count %d, want %q and %d", got, counted, c.want, c.counted)
+		}
+	}
+}

@@ -14,6 +14,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/netio/respclient"
 )
 
+// Tests run in the order of their files. These take seconds, so this file's name comes last, and a run with -failfast
+// stops at a failing script without waiting for them.
+
 // fault is something that happens just before a node would run a command.
 type fault struct {
 	name   string
