@@ -323,6 +323,26 @@ func TestCachedReadsGoToTheirShardsSideBySide(t *testing.T) {
 	}
 }
 
+func TestClientCachingCoversExactlyTheNextUnitOfAScatter(t *testing.T) {
+	for _, c := range []struct{ before, pipeline, replies, invalidations string }{
+		{"CLIENT CACHING YES", "GET a, GET b", "0 0", ">2 invalidate a"},
+		{"PING", "CLIENT CACHING YES, GET a, GET b", "+OK 0 0", ">2 invalidate a"},
+		{"PING", "GET a, CLIENT CACHING YES, MULTI, GET b, EXEC", "0 +OK +OK +QUEUED 0", ">2 invalidate b"},
+		{"PING", "CLIENT CACHING YES, MGET a b", "+OK 0 0", ">2 invalidate ? >2 invalidate ?"},
+		{"PING", "GET a, GET b, CLIENT CACHING YES", "0 0 +OK", ""},
+	} {
+		t.Run(c.pipeline, func(t *testing.T) {
+			w, client, _, _ := inSlotOrder(t)
+			w.cluster.Shared.Order = relay.Split
+			client.do("HELLO 3, CLIENT TRACKING ON OPTIN, GET a, GET b, "+c.before, "*")
+			client.do(c.pipeline, c.replies)
+			w.change("a", "1")
+			w.change("b", "1")
+			client.expect(c.invalidations)
+		})
+	}
+}
+
 func TestCachesThatCannotHaveShards(t *testing.T) {
 	const refused = "-ERR CLIENT TRACKING is not supported through the proxy with shards*"
 	w := newWorld(t, 2)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/app/proxy/relay"
 )
 
@@ -144,6 +145,43 @@ func TestBroadcastIsSentOnceAndNeverClaimsTooMuch(t *testing.T) {
 		b.replies[c.name] = c.reply
 		client.outwait("ACL SETUSER u", c.want)
 		w.expectArrived("ACL", c.arrivals...)
+	}
+}
+
+// A shard is left out only if it follows another shard that gets the change.
+func TestChangeOfUsersReachesEveryShardThatCannotCopyIt(t *testing.T) {
+	followsA := bulk(`{"follows":"A","shards":[{"id":"A","cluster":"A"},{"id":"B","cluster":"B"}]}`)
+	for name, views := range map[string][2]string{
+		"a shard names no generations": {bulk(`{}`), bulk(`{"shards":[{"id":"A"},{"id":"B"}]}`)},
+		"every shard follows":          {followsA, followsA},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, client, a, b := twoShards(t)
+			a.replies["SHARDS"], b.replies["SHARDS"] = views[0], views[1]
+			client.do("ACL SETUSER u", "+OK")
+			w.expectArrived("ACL", 1, 1)
+		})
+	}
+}
+
+func TestChangeOfUsersWaitsWhileAShardFollowsARemovedOne(t *testing.T) {
+	w, client, a, b := twoShards(t)
+	a.owned, b.owned = slots.Set{}, slots.All()
+	w.publish()
+	a.replies["SHARDS"] = elsewhere
+	b.follows = a.id
+	client.do("ACL SETUSER u", "")
+	b.follows = ""
+	client.expect("+OK")
+	w.expectArrived("ACL", 0, 1)
+}
+
+func TestSilentShardIsNamedIfOthersWereLeftOut(t *testing.T) {
+	for follows, want := range map[string]string{"A": "-CLUSTERDOWN no (shard A)", "": "-CLUSTERDOWN no"} {
+		_, client, a, b := twoShards(t)
+		b.follows = follows
+		a.replies["ACL"], b.replies["ACL"] = "-CLUSTERDOWN no\r\n", "-CLUSTERDOWN no\r\n"
+		client.do("ACL SETUSER u", want)
 	}
 }
 

@@ -93,6 +93,22 @@ func TestScatteredTransactionFollowsItsSlot(t *testing.T) {
 	}
 }
 
+func TestTransactionThatHasRunIsNotSentAgainWithAMisroutedCommand(t *testing.T) {
+	w, client, _, _ := inSlotOrder(t)
+	w.move("b", w.addShard())
+	client.do("APPEND b 1, "+transactionAtA, "01 +OK +QUEUED 01")
+}
+
+// The first copy may have run, and a helper would not know which writes to refuse.
+func TestSecondCopyOfAPipelineIsNotScattered(t *testing.T) {
+	const pipeline = "GET a, APPEND a 1, APPEND b 1"
+	w, client, _, _ := inSlotOrder(t)
+	client.send(pipeline)
+	w.now = w.now.Add(relay.HangUpCountsAfter)
+	client.router.ClientHungUp(w.now)
+	w.connect().do(pipeline, "0 -UNKNOWN the write was not run again* -UNKNOWN the write was not run again*")
+}
+
 func TestExecCarriesTheOutcomeOfAScatteredTransaction(t *testing.T) {
 	for answered := range 4 { // The node answers so many of NEXT, MULTI and APPEND.
 		for name, c := range map[string]struct {

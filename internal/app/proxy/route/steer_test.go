@@ -29,6 +29,8 @@ func (a *app) underWay() string {
 // The application was last at shard B. A shard would refuse what is not its own, so only the first attempt shows a
 // wrong choice.
 func TestWhatLeavesFirstAndForWhichShard(t *testing.T) {
+	// A pop of GLIDE has a deadline, which the Session can keep only if it sends the pop itself.
+	const asGlide = "CLIENT SETINFO LIB-NAME GlidePy, GET a, GET b"
 	scanOfB := fmt.Sprint("SCAN ", link.Cursor{BySlot: true, Order: 1, Slot: slots.Of([]byte("b"))}.Number())
 	for _, c := range []struct {
 		order                  relay.Order
@@ -38,6 +40,8 @@ func TestWhatLeavesFirstAndForWhichShard(t *testing.T) {
 		{pipeline: "GET a, PUBLISH ch 1, GET b", want: "A:GET PUBLISH"},
 		{pipeline: "GET a, FT.DROPINDEX i", want: "A:GET"},
 		{pipeline: "GET a, WIPE", want: "A:GET"},
+		{pipeline: "GET a, INFO", want: "A:GET"},
+		{pipeline: "GET a, DBSIZE", want: "A:GET"},
 		{pipeline: "GET", want: "B:GET"},
 		{pipeline: "KEYS", want: "A:KEYS"},
 		{pipeline: "RENAME b", want: "A:RENAME"},
@@ -76,6 +80,10 @@ func TestWhatLeavesFirstAndForWhichShard(t *testing.T) {
 		{order: relay.BySlot, pipeline: "SET b 1, PUBLISH ch 1, EVAL s 1 a", want: "B:SET"},
 		{order: relay.BySlot, pipeline: "SET b 1, PUBLISH ch 1, PING, SET a 1", want: "A:SET B:SET PING"},
 		{order: relay.BySlot, before: "HELLO 3, SUBSCRIBE ch", pipeline: "SET b 1, PUBLISH ch 1, SET a 1", want: "B:SET"},
+		{order: relay.BySlot, pipeline: "XREAD STREAMS a 0, GET b", want: "A:XREAD B:GET"},
+		{order: relay.BySlot, before: asGlide, pipeline: "GET a, GET b", want: "A:GET B:GET"},
+		{order: relay.BySlot, before: asGlide, pipeline: "GET a, LPOP b", want: "A:GET"},
+		{order: relay.Split, pipeline: "SCAN 0, MGET a b", want: "A:SCAN"},
 		{order: relay.Split, pipeline: "MSET a 1 b 1 {a}2 1", want: "A:MSET B:MSET"},
 	} {
 		w, client, _, _ := twoShards(t)
@@ -104,6 +112,14 @@ func TestKeyThatIsNamedLikeAFeedReachesItsOwner(t *testing.T) {
 	w, client, a, _ := twoShards(t)
 	client.do("XLEN __feed__:{a}:B", "+OK")
 	w.expectRan(a, "XLEN __feed__:{a}:B")
+}
+
+// The read may have to be sent to another node, where "$" would skip the entries that were added meanwhile.
+func TestLastIDIsResolvedWithoutShardsToo(t *testing.T) {
+	w := newWorld(t, 1)
+	w.shards[0].replies["XREVRANGE"] = list(list(bulk("5-1"), list()))
+	w.connect().do("XREAD BLOCK 0 STREAMS s $", "+OK")
+	w.expectRan(w.shards[0], "XREAD BLOCK 0 STREAMS s 5-1")
 }
 
 func TestRefusedCommandFailsItsTransaction(t *testing.T) {
