@@ -146,7 +146,9 @@ func TestSourceRestartsBeforeAndAfterTheCutOver(t *testing.T) {
 		source := startRestartable(t)
 		ask(t, source.addr, "SET k 1", "SELECT 2", "SET other 1 EX 1000")
 		startRelay(t, source.addr, to)
-		ask(t, source.addr, "CONFIG SET repl-ping-replica-period 3600", "SAVE") // A ping would outdate the snapshot.
+		ask(t, source.addr, "CONFIG SET repl-ping-replica-period 3600") // A ping would outdate the snapshot.
+		// Redis refuses SAVE until it has noticed that the child process of the full sync has ended.
+		testcluster.Await(t, "the source has saved", func() bool { return ask(t, source.addr, "SAVE").Str == "OK" })
 		source.restart()
 		ask(t, source.addr, "SET k 2")
 		testcluster.Await(t, "the write is here", func() bool { return ask(t, to, "GET k").Str == "2" })
