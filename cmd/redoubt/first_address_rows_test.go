@@ -26,6 +26,12 @@ var tracks = map[string]track{
 // oddIsDown excuses a command that needs all members.
 var oddIsDown = byFault{cutOff: `\bodd\b`, loading: `\bodd\b`, frozen: `\bodd\b`}
 
+// notAllFollow also excuses a roll that looks just after an election, before each member has heard of the new leader.
+var notAllFollow = byFault{
+	cutOff: oddIsDown[cutOff], loading: oddIsDown[loading], frozen: oddIsDown[frozen],
+	election: `nothing was restarted: n\d is not healthy \(candidate\)`,
+}
+
 const noLeader = "no leader"
 
 var dataStages = []stage{{
@@ -110,7 +116,7 @@ var memberStages = []stage{{
 }, {
 	{line: "cluster config set timeout 777 --patience $PATIENCE", done: replies("timeout 777", "CONFIG", "GET", "timeout"), excuses: oddIsDown},
 }, {
-	{line: "cluster roll --lose-unsaved-settings --skip $ALL_BUT_N3 --restart-command $RESTART_N3", run: restartN3, done: n3HasRestarted, excuses: oddIsDown},
+	{line: "cluster roll --lose-unsaved-settings --skip $ALL_BUT_N3 --restart-command $RESTART_N3", run: restartN3, done: n3HasRestarted, excuses: notAllFollow},
 }, {
 	{line: "cluster drain n2", done: member("n2", func(m cluster.MemberStatus) bool { return m.Drained })},
 	{line: "cluster demote n3", done: member("n3", func(m cluster.MemberStatus) bool { return !m.Voter })},
