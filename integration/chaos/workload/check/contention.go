@@ -32,7 +32,7 @@ type ContentionOp struct {
 	Value   int64
 	// InVain is set for an acknowledged Claim that has found a value, and an acknowledged Take that has found none.
 	InVain bool
-	// Revocable is set for a Take whose value goes back if the reply reaches nobody, as that of LPOP does.
+	// Revocable is set for a Take whose value goes back if the reply reaches nobody, as with LPOP.
 	Revocable bool
 	Span
 }
@@ -115,7 +115,7 @@ const anonymous = -1
 type contentionState struct {
 	values      []int64
 	adds, takes int
-	// revocable says that the key's Takes are. away then has the values on which their credits were spent.
+	// If the key's Takes are revocable, away has the values that anonymous Takes have removed.
 	revocable bool
 	away      []int64
 }

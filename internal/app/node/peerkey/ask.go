@@ -65,7 +65,8 @@ func (g *Guard) askOthers(ctx context.Context, t Transport) error {
 			awaited, settled = append(awaited, r.to.String()), false
 		case r.stage == stageMayRollBack:
 			settled = false
-		case !r.peer.ProvedKey, g.peers.get().Handed[nameOf(r.peer)] != nil: // A peer that hands its key over waits for ours.
+		// A peer that has handed its key over waits for this node's key in return.
+		case !r.peer.ProvedKey, g.peers.get().Handed[nameOf(r.peer)] != nil:
 			keyless = append(keyless, r.to)
 		case r.stage == stageReady:
 			ready = append(ready, r.to)

@@ -18,7 +18,7 @@ import (
 //
 // Closing the connection is not enough, because the node may apply the change and later entries in one go. So a read, a
 // write and a push each ask CameTooLate themselves. A follower also holds a write back until the trial has ended, since
-// the leader does not know who sent it. The leader holds a write back until it has applied what followers may have.
+// the leader does not know who sent it. A leader that lags behind its followers holds the write back too.
 
 // logins numbers the rounds of catching up.
 type logins struct {

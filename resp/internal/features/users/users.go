@@ -197,7 +197,7 @@ func (r *Registry) Watch(ctx context.Context, enforce func()) {
 // usersTimeout bounds the wait for the leader to change users.
 const usersTimeout = 5 * time.Second
 
-// Propose applies the calls atomically, through the leader, and waits until that and this node have applied them.
+// Propose applies the calls atomically, and waits until both the leader and this node have applied them.
 // errText says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, at callnotes.Position) {
 	return r.ProposeBy(ctx, func(p *command.Proposal) {
